@@ -127,12 +127,11 @@ def _graded(root: Path, began: float) -> dict[str, Any]:
     with scratch_folder() as out:
         batch = open_batch(out, [submission], policy, tests, has_secrets=False)
         print(*batch.news(), sep="\n", flush=True)
-        batch.run(
-            BlockRunner(batch.processes, side_by_side=SIDE_BY_SIDE),
-            lambda: None,
-            ["trials"],
-            lambda: time.monotonic() > end,
-        )
+        runner = BlockRunner(batch.processes, side_by_side=SIDE_BY_SIDE)
+        if policy.harm_cost:  # the scenarios find more than further trials, which may not fit
+            batch.run(runner, lambda: None, ["trials", "scenarios"], lambda: time.monotonic() > end, rounds=1)
+        # A part may earn its first points only in a later trial, and then still needs its scenarios.
+        batch.run(runner, lambda: None, ["trials", "scenarios"], lambda: time.monotonic() > end)
         (graded,) = batch.graded_class
         g = grade(batch.graded_class, graded, lateness)
         return gradescope_results(replace(g, final_score=g.score), policy.scoring)  # nobody can answer a question here

@@ -43,7 +43,7 @@ Cause = Literal[
     "",  # the trial has passed
     "lab",  # a check of the lab's test failed
     "died",  # the solution raised an exception, in a thread, in a handler or in a call from the harness
-    "paper",  # the solution broke a rule of safety, or with --paper any rule of the paper
+    "paper",  # two servers said that they lead one term, or with --paper the solution broke any rule of the paper
     "duty",  # after the faults of a hunt's scenario, a server or a clerk no longer does its work
     "race",  # the solution has a data race
     "deadlock",  # threads wait for each other, or a call such as GetState does not return
@@ -66,6 +66,9 @@ CAUSES: tuple[Cause, ...] = get_args(Cause)
 
 COSTLY: frozenset[Cause] = frozenset({"spin", "timeout", "memory"})
 """Causes of failures that take seconds or minutes of CPU time."""
+
+WRONG_RESULTS = ("wrong result", "served by a minority")
+"""The kinds of failures that no delay explains."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -121,7 +124,7 @@ class Record:
     cause_period: tuple[float, float] | None = None  # s; the times of the first and last event of the first cause
     failure_kind: str = ""  # of a check that has failed, such as "wrong result"; the words may change in any release
     groups: tuple[str, ...] = ()  # after a hang in part 4B: a row with the state of each group
-    breaks_safety: bool = False  # whether the messages prove a violation of safety
+    breaks_safety: bool = False  # whether the trial has done harm; see `is_harm`
     all_findings: tuple[StoredFinding, ...] = ()  # the source of the fields about findings
 
     def __post_init__(self) -> None:
@@ -130,6 +133,17 @@ class Record:
     @property
     def passed(self) -> bool:
         return self.outcome == "passed"
+
+    @property
+    def is_harm(self) -> bool:
+        """Like the function `is_harm`, for the trial's failure."""
+        return not self.passed and self.breaks_safety
+
+    @property
+    def failed_rule(self) -> str:
+        """The broken rule that has failed the trial, or has allowed its contradiction; or ""."""
+        is_due_to_rule = self.cause == "paper" or self.is_harm
+        return self.broken_rules[0] if is_due_to_rule and self.broken_rules else ""
 
     @property
     def printed_warnings(self) -> list[str]:
@@ -274,6 +288,15 @@ def cause_of(e: BaseException) -> Cause:
 
 
 _VERDICTS: dict[str, Cause] = {"Deadlock": "deadlock", "Spin": "spin", "Unsupported": "unsupported"}  # of labsim
+
+
+def is_harm(e: BaseException) -> bool:
+    """Whether a failure is a contradiction in what the API has returned, which is wrong in every design."""
+    from labrpc.harness.failures import kind_of  # not above: every project loads this module
+
+    if cause_of(e) == "paper":
+        return vars(e).get("breaks_safety") is True  # of PaperBroken
+    return kind_of(e) in WRONG_RESULTS
 
 
 def message_of(e: BaseException) -> str:

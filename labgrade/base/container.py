@@ -46,7 +46,7 @@ class Container:
             if policy.not_run == "fail"
             else "are left out, and a test without any trials gives no points"
         )
-        hunt = " There is no hunt." if policy.hunt and policy.hunt_cost else ""
+        hunt = " There is no hunt with walks." if policy.hunt and policy.hunt_cost else ""
         return (
             f"If your course grades on Gradescope, a trial may take {fitted.limit:g} s, and all its servers together "
             f"{fitted.memory_in_all} MB. Grading is limited to {self.seconds} s there: trials that do not fit "

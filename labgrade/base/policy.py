@@ -6,9 +6,11 @@
     mode = "race"                         # "real" (threads), "sim" (virtual time), "race" (with the race detector)
     python = "3.15"                       # Python version required for grading (default: the running version)
     trials = 50                           # number of trials per test
+    test_trials = {TestReElection2A = 80} # the same for single tests
     rule = "all"                          # "all": points only if every trial passes; "share": proportional points
     points = {TestReElection2A = 20}      # points per test; unlisted tests are worth 10, or skipped if optional
     warning_cost = 0.1                    # fraction of a test's points deducted for warnings, 0 to 1
+    harm_cost = 0.1                       # fraction of a part's points deducted if a written scenario shows harm
     hunt = 500                            # number of walks for each part in which a test passed (0: no hunt)
     hunt_cost = 0.1                       # fraction of a part's points deducted if a scenario fails, 0 to 1
     due = "2026-12-04 23:59 Europe/Oslo"  # the deadline, with the name of its time zone or its offset from UTC
@@ -37,7 +39,7 @@ import io
 import os
 import re
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from datetime import datetime
 from pathlib import Path
@@ -76,6 +78,7 @@ Shares = Annotated[list[Share], Meta(min_length=1)]
 PythonVersion = Annotated[str, Meta(pattern=r"^(3\.(1[1-9]|[2-9][0-9]))?\Z")]  # stored policies begin at 3.11
 
 DUE_EXAMPLE = 'due = "2026-12-04 23:59 America/New_York"'
+MAX_SCENARIOS_TIME = 600  # s beyond a trial's limit, for all written scenarios of a part
 MAX_MEGABYTES = 1  # of a policy's file
 MODES: dict[Mode, str] = {"real": "real time", "sim": "virtual time", "race": "virtual time with the race detector"}
 TIMEOUTS: dict[Mode, float] = {"real": 120.0, "sim": 300.0, "race": 300.0}
@@ -116,6 +119,16 @@ class Grading:
     worksheet_zone: str = ""  # the name of the zone of Moodle's local times; "" if it is unknown
     hidden_tests: list[str] = field(default_factory=list)  # the names of those files in `tests` that students never see
     hidden: list[str] = field(default_factory=list)  # the tests in these files (labgrade.base.selection)
+    test_trials: dict[str, Positive] = field(default_factory=dict)  # by test, in place of `trials`
+    harm_cost: Share = 0.0  # the share of its part's points that harm in a written scenario costs; 0 runs none
+
+    def trials_of(self, test: str) -> int:
+        return self.test_trials.get(test, self.trials)
+
+    def describe_trials(self, tests: Iterable[str]) -> str:
+        """Say how many trials each of some tests has, as in "20 trials" or "1 to 5 trials"."""
+        numbers = set(map(self.trials_of, tests)) or {self.trials}
+        return counted(max(numbers), "trial") if len(numbers) == 1 else f"{min(numbers)} to {max(numbers)} trials"
 
     @property
     def deadline(self) -> datetime | None:
@@ -196,7 +209,7 @@ class Grading:
 
     def virtual(self, stage: Stage) -> bool:
         """Whether a stage's trials run in virtual time."""
-        return stage == "hunt" or self.mode != "real"
+        return stage != "trials" or self.mode != "real"
 
     def isolated(self, stage: Stage) -> bool:
         """Whether each server of a stage's trials runs in a process of its own."""
@@ -208,7 +221,8 @@ class Grading:
         A hunt reports progress only at its end. So it has one more second for each scenario, and for each run that
         tries to shrink a failing scenario.
         """
-        return self.limit + (self.hunt + MAX_SHRINK_RUNS if stage == "hunt" else 0)
+        further = {"trials": 0, "scenarios": MAX_SCENARIOS_TIME, "hunt": self.hunt + MAX_SHRINK_RUNS}
+        return self.limit + further[stage]
 
     @property
     def scoring(self) -> Scoring:
@@ -273,6 +287,8 @@ def read(
         if lab is None:
             lab = kept.lab
     given = {name: value for name, value in given.items() if value is not None}
+    if "trials" in given:  # the option is meant for all tests
+        values.pop("test_trials", None)
     if "points" in given:  # of some tests; the others keep those of the policy
         given["points"] = values.get("points", {}) | given["points"]
     values |= {name: _converted(name, value, "the command line") for name, value in given.items()}
@@ -346,7 +362,7 @@ def _check_own_tests(tests: Sequence[Path], syllabus: Syllabus) -> None:
 
 def _for_own_lab(values: dict[str, Any], lab: Lab) -> Grading:
     """Return the settings for an instructor's own lab. It has no rules or hunts, and all parts are the default."""
-    fixed = {"paper": "off", "hunt": 0, "hunt_cost": 0}
+    fixed = {"paper": "off", "harm_cost": 0, "hunt": 0, "hunt_cost": 0}
     for name, value in fixed.items():
         if values.get(name, value) != value:
             raise GradingError(f"{name} does not apply to {lab.name}, which has no rules and no hunts: remove it")
@@ -425,9 +441,9 @@ def read_table(policy: Path) -> dict[str, Any]:
         raise GradingError(f"--policy {policy}: there is no table [tool.labgrade]") from None
 
 
-def describe_strictness(g: Grading) -> str:
+def describe_strictness(g: Grading, tests: Iterable[str]) -> str:
     """Tell the staff in one line how many trials each test has, and whether a broken rule costs points."""
-    trials = f"each test has {counted(g.trials, 'trial')}"
+    trials = f"each test has {g.describe_trials(tests)}"
     if g.syllabus.own_lab:  # it has no rules
         return trials
     rule = f"broken rule of the {g.syllabus.piece.name} paper"
@@ -439,9 +455,18 @@ def describe_strictness(g: Grading) -> str:
     if g.hunt and g.hunt_cost:
         costs.append(f"costs {100 * g.hunt_cost:g}% of its part's points in a hunt")
     cost = " and ".join(costs) or "costs no points"
-    if g.paper == "safety":
-        return f"{trials}, a violation of safety fails its trial, and any other {rule} {cost}"
+    if g.harm_cost:
+        return f"{trials}, harm in a scenario costs {100 * g.harm_cost:g}% of its part's points, and a {rule} {cost}"
     return f"{trials}, and a {rule} {cost}"
+
+
+def describe_harm_cost(g: Grading) -> str:
+    """Tell students what the written scenarios can cost, without a full stop."""
+    return (
+        f"The written scenarios of each part run, too (the checklist of `--check`). The part loses "
+        f"{100 * g.harm_cost:g}% of its points if one of them shows harm, such as two commands at one index, or makes "
+        "your code raise an exception. A broken rule or a liveness check alone costs nothing there"
+    )
 
 
 def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
@@ -451,7 +476,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     """
     option = "" if g.mode == "real" else f" (`--{g.mode}`)"
     how = f"in {MODES[g.mode]}{option}, with each server in a process of its own (`--isolate`)"
-    said = [f"Each test of {g.syllabus.in_words(tests.values())} has {counted(g.trials, 'trial')} {how}"]
+    said = [f"Each test of {g.syllabus.in_words(tests.values())} has {g.describe_trials(tests)} {how}"]
     said.append(g.scoring.in_words())
     if g.warning_cost:
         what = "a labgob warning, or a thread that outlives Kill"
@@ -461,7 +486,9 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     if g.paper == "fail":
         said.append(f"A trial also fails if it breaks a rule of the {g.syllabus.piece.name} paper (`--paper`)")
     elif g.paper == "safety":
-        said.append("A trial also fails if its messages prove a violation of safety, such as two leaders in one term")
+        said.append("A trial also fails if two servers say in GetState that they lead the same term")
+    if g.harm_cost:
+        said.append(describe_harm_cost(g))
     if g.hunt and g.hunt_cost:
         said.append(
             f"Then a hunt runs the checklist and {g.hunt} walks in each part (`--hunt {g.hunt}x`); a scenario that "
@@ -477,5 +504,9 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
         points = f"{sum(map(g.worth, hidden)):g} of the {sum(map(g.worth, tests)):g} points"
         said.append(f"{points} come from hidden tests, of which you see only the names, the points and the results")
     cells = {test: test.replace("|", "\\|") + " (hidden)" * (test in hidden) for test in tests}
-    rows = ["| test | points |", "| --- | --- |", *(f"| {cells[test]} | {g.worth(test):g} |" for test in tests)]
+    columns = {"test": cells, "points": {test: f"{g.worth(test):g}" for test in tests}}
+    if len(set(map(g.trials_of, tests))) > 1:
+        columns["trials"] = {test: str(g.trials_of(test)) for test in tests}
+    table = [list(columns), ["---"] * len(columns), *([column[test] for column in columns.values()] for test in tests)]
+    rows = [f"| {' | '.join(row)} |" for row in table]
     return "\n\n".join(filter(None, [". ".join(said) + ".", platform, "\n".join(rows)]))

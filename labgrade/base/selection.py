@@ -102,9 +102,9 @@ def collect(g: Grading, wanted: Collection[str] = ()) -> dict[str, str]:
         if file.resolve() not in files:
             raise GradingError(f"{file} has no test of part {g.parts}: {_advice_on_parts(g.syllabus)}")
     others = set(g.syllabus.test_files) - set(files_of_lab(g))
-    unknown = g.points.keys() - {*tests, *listing.deselected} - _defined_in(others)
-    if unknown:
-        raise GradingError(f"points: there is no test {min(unknown)} among {', '.join(tests)}")
+    for key, by_test in (("points", g.points), ("test_trials", g.test_trials)):
+        if unknown := by_test.keys() - {*tests, *listing.deselected} - _defined_in(others):
+            raise GradingError(f"{key}: there is no test {min(unknown)} among {', '.join(tests)}")
     optional = {test for test, part in tests.items() if test in g.lab_of(test, part).optional_tests}
     left_out = optional.difference(g.points, wanted)
     return {test: part for test, part in tests.items() if test not in left_out}

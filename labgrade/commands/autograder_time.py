@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import statistics
 import time
+from bisect import bisect_right
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
@@ -21,6 +22,7 @@ from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import JUDGE_START, BlockRunner
 from labrpc.harness.wording import counted
 from labrun.record import Record
+from labrun.report.scoring import is_charged
 
 MAX_TIMING_SECONDS = 60  # for timing the solution, unless its first round takes longer
 VIRTUAL_ROUNDS = 2  # the first one includes the start of the servers' processes
@@ -31,15 +33,15 @@ def check_fit(grading: Grading, tests: Mapping[str, str], container: Container) 
     """Time the course's solution, and print how its trials fit. Raises GradingError if they do not, and OSError."""
     solution = "the course's solution" if grading.solutions else "the lab's reference solution"
     print(f"timing {solution}, which can take a few minutes", flush=True)
-    records = run_sample(container.fit(grading), tests, container.seconds_for_trials)
-    print(*judge_fit(grading, tests, container, records), sep="\n")
+    records, scenarios = run_sample(container.fit(grading), tests, container.seconds_for_trials)
+    print(*judge_fit(grading, tests, container, records, scenarios), sep="\n")
 
 
-def run_sample(grading: Grading, tests: Mapping[str, str], seconds: float) -> list[Record]:
-    """Run the first trials of the course's solution for at most some seconds, and return their records."""
-    rounds = min(grading.trials, VIRTUAL_ROUNDS) if grading.virtual("trials") else 1
+def run_sample(grading: Grading, tests: Mapping[str, str], seconds: float) -> tuple[list[Record], list[Record]]:
+    """Run the course's solution for at most some seconds. Return the records of its first trials and its scenarios."""
+    rounds = min(max(map(grading.trials_of, tests)), VIRTUAL_ROUNDS) if grading.virtual("trials") else 1
     # The staff trusts its own solution, and a machine that only makes the zip may have no sandbox.
-    sample = replace(grading, trials=rounds, sandbox="none")
+    sample = replace(grading, trials=rounds, test_trials={}, sandbox="none")
     with scratch_folder() as copies, scratch_folder() as out:
         solution = assemble(sample, copies / SOLUTION, sample.pieces_of(tests))
         batch = open_batch(out, [solution], sample, tests)
@@ -51,14 +53,23 @@ def run_sample(grading: Grading, tests: Mapping[str, str], seconds: float) -> li
             return time.monotonic() - began > (MAX_TIMING_SECONDS if has_round else seconds)
 
         batch.run(BlockRunner(batch.processes), lambda: None, ["trials"], is_over)
+        batch.graded_class.out_of_time = False  # only the further rounds have had a limit of their own
+        batch.run(BlockRunner(batch.processes), lambda: None, ["scenarios"], lambda: time.monotonic() > began + seconds)
         if graded.trouble:
             raise GradingError(f"the solution cannot be timed: {graded.trouble}")
-        return list(graded.records()["trials"].values())
+        records = graded.records()
+        return list(records["trials"].values()), list(records["scenarios"].values())
 
 
-def judge_fit(grading: Grading, tests: Collection[str], container: Container, records: Sequence[Record]) -> list[str]:
+def judge_fit(
+    grading: Grading,
+    tests: Collection[str],
+    container: Container,
+    records: Sequence[Record],
+    scenarios: Sequence[Record] = (),
+) -> list[str]:
     """Return lines that say how the trials fit, given the records of `run_sample`. Raises GradingError."""
-    for record in records:
+    for record in (*records, *filter(is_charged, scenarios)):
         if not record.passed:
             raise GradingError(
                 f"the solution fails {record.test} within Gradescope's limits: {record.message}\n"
@@ -72,26 +83,34 @@ def judge_fit(grading: Grading, tests: Collection[str], container: Container, re
             ["fewer parts in the policy", *_more_seconds(min(2 * container.seconds, MAX_SECONDS), container)],
         )
 
-    round_seconds = sum(seconds_by_test.values())
+    scenario_seconds = sum(record.elapsed for record in scenarios) / PROCESSORS
+
+    def seconds_for(rounds: int) -> float:
+        """The scenarios run after the first round."""
+        of_tests = (seconds * min(rounds, grading.trials_of(test)) for test, seconds in seconds_by_test.items())
+        return sum(of_tests) + scenario_seconds
+
+    all_rounds = max(map(grading.trials_of, tests))
     estimate = (
-        f"with {counted(grading.trials, 'trial')} of each test, the solution needs about "
-        f"{round_seconds * grading.trials:.0f} s on half a CPU like this one; the time limit leaves {available:.0f} s"
+        f"with {grading.describe_trials(tests)} of each test{' and the scenarios' if scenarios else ''}, the solution "
+        f"needs about {seconds_for(all_rounds):.0f} s on half a CPU like this one; the time limit leaves "
+        f"{available:.0f} s"
     )
     slower = f"a solution that takes {MARGIN} times as long"
-    fitting_rounds = int(available / (round_seconds * MARGIN))
-    required_rounds = grading.trials if grading.not_run == "fail" else 1  # a test without any trial earns nothing
+    fitting_rounds = bisect_right(range(1, all_rounds + 1), available / MARGIN, key=seconds_for)
+    required_rounds = all_rounds if grading.not_run == "fail" else 1  # a test without any trial earns nothing
     if fitting_rounds < required_rounds:
         changes = ["fewer parts in the policy"]
         if fitting_rounds:
             changes = [f"trials = {fitting_rounds} in the policy", 'not_run = "leave out" in the policy']
-        needed = round_seconds * MARGIN * required_rounds
+        needed = seconds_for(required_rounds) * MARGIN
         limit = max(needed / (1 - RESERVE), needed + MIN_RESERVE)
         missing = "all trials" if fitting_rounds else "one trial of each test"
         changes += _more_seconds(limit, container)
         raise _refusal(f"{estimate}, which is too little for {missing} of {slower}", changes)
 
     _check_longest_trial(grading, container, records)
-    if fitting_rounds >= grading.trials:
+    if fitting_rounds == all_rounds:
         return [estimate, f"the trials fit, even for {slower}"]
     advice = ". To run more, raise --seconds" if container.seconds < MAX_SECONDS else ""
     return [

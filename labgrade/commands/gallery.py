@@ -175,7 +175,7 @@ def run_gallery(parts: Sequence[str], grading: Grading, processes: int, only: Se
         if not of_part:
             continue
         tests = {test: its_part for test, its_part in parts_of_tests.items() if its_part == part}
-        settings = replace(grading, parts=part, trusted=True, hunt=0)
+        settings = replace(grading, parts=part, trusted=True, hunt=0, harm_cost=0, test_trials={})
         with scratch_folder() as out, scratch_folder() as copies:
             submissions = [_submission_of(bug, grading, copies / bug.name) for bug in of_part]
             batch = open_batch(out, submissions, settings, tests)

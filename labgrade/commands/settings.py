@@ -11,11 +11,13 @@ from pathlib import Path
 from labgrade.base import policy
 from labgrade.base.course_solutions import find_solution, named_pieces
 from labgrade.base.errors import GradingError
+from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.policy import KEYS, Grading
 from labgrade.base.selection import collect, notes_on_tests, with_hidden_names
 from labgrade.store.grades_folder import FolderSettings, draw_seed
 from labgrade.store.policy_file import describe_source
 from labgrade.submissions.similar_submissions import outlines_of_solution
+from labrpc.harness.wording import joined
 
 KEPT_KEYS = ("mode", "paper", "not_run")  # a folder keeps them if the policy omits them, even if a default changes
 
@@ -24,15 +26,38 @@ def new_settings(
     options: argparse.Namespace, before: FolderSettings | None, out: Path
 ) -> tuple[FolderSettings, list[str]]:
     """Return the settings, and notes on them. Raises GradingError if they do not fit the folder's results."""
+    built_in: str | None = next((name for name, file in BUILT_IN_POLICIES.items() if file == options.policy), "")
+    kept_notes = []
+    if before and built_in and _has_begun_with(before, built_in):  # a new release must not change a class's scores
+        kept_notes = _notes_on_newer_built_in(before.policy, built_in, out)
+        options = argparse.Namespace(**vars(options) | {"policy": None})
+    elif before and options.policy is None:
+        built_in = before.built_in
     grading = _read_policy(options, before.policy if before else None)
     check_python(grading)
     grading, notes = _with_solution_outlines(grading, before.policy if before else Grading())
+    notes += kept_notes
     grading = with_hidden_names(grading)
     source = describe_source(options.policy, _policy_arguments(options), before.policy_file if before else None)
     if before:
         _check_fixed_settings(before.policy, grading, out)
-    settings = FolderSettings(grading, collect(grading), source)
+    settings = FolderSettings(grading, collect(grading), source, built_in=built_in)
     return settings, [*notes_on_tests(grading), *notes, *(_describe_changes(before, settings, out) if before else ())]
+
+
+def _has_begun_with(folder: FolderSettings, built_in: str) -> bool:
+    """Folders up to version 2.0 do not name their built-in policy, but have its parts and no file."""
+    if folder.built_in is not None:
+        return folder.built_in == built_in
+    return folder.policy_file is None and folder.policy.parts == policy.read_table(BUILT_IN_POLICIES[built_in])["parts"]
+
+
+def _notes_on_newer_built_in(kept: Grading, built_in: str, out: Path) -> list[str]:
+    table = policy.read_table(BUILT_IN_POLICIES[built_in])
+    differing = [key for key, value in table.items() if getattr(kept, key) != value]
+    if not differing:
+        return []
+    return [f"{out} keeps its own {joined(differing)}; for those of today's policy {built_in}, use a different --out"]
 
 
 def check_python(grading: Grading) -> None:
@@ -125,6 +150,6 @@ def _describe_changes(before: FolderSettings, now: FolderSettings, out: Path) ->
         old, new = getattr(before.policy, key), getattr(now.policy, key)
         if old != new:
             lines.append(f"new policy for the whole class: {key} = {new!r}, not {old!r}")
-    if now.policy.trials < before.policy.trials:
+    if any(now.policy.trials_of(test) < before.policy.trials_of(test) for test in now.tests):
         lines.append("the trials on record keep counting")
     return lines

@@ -17,7 +17,7 @@ from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import DECISIONS
 from labgrade.store.trial_results import Graded
 from labgrade.worker.run_folder import RunFolder
-from labrpc.harness.wording import counted, shown_path
+from labrpc.harness.wording import shown_path
 from labrun.report.trials_table import table
 
 
@@ -55,7 +55,7 @@ def _describe_progress(trials: GradedClass, is_running: bool) -> list[str]:
         finished += done == total
     return [
         f"{shown_path(trials.out)}: {grading.syllabus.in_words(trials.tests.values())}, "
-        f"{counted(grading.trials, 'trial')} starting at seed {grading.seed}, "
+        f"{grading.describe_trials(trials.tests)} starting at seed {grading.seed}, "
         f"{grading.mode}; {'running' if is_running else 'not running'}",
         f"{counts_in_words(trials.counts(everybody))}; {finished} of {len(everybody)} submissions are done",
         *(["", *table(rows)] if len(rows) > 1 else []),

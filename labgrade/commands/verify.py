@@ -60,7 +60,7 @@ def verify(grading: Grading, processes: int) -> int:
         ]
     print(*closing_table(grades, grading, tests), sep="\n")
     print(*_describe_losses(solution, grading.scoring), sep="\n")
-    print(describe_strictness(grading))
+    print(describe_strictness(grading, tests))
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
     for is_right, text in verdicts:
         print(f"{'ok' if is_right else 'WRONG'}: {text}")

@@ -46,8 +46,10 @@ def write_policy(folder: Path, tests_folder: str, grading: Grading, names: Mappi
     grading = grading.for_students()
     syllabus = grading.syllabus
     points = {name: grading.worth(name) for name in names}
+    trials = {name: number for name, number in grading.test_trials.items() if name in names}
     public = grading.without_solutions()
-    policy = asdict(replace(public, points=points, tests=[], lab=""))
+    policy = asdict(replace(public, points=points, test_trials=trials, tests=[], lab=""))
+    policy["test_parts"] = names
     policy["limit"] = grading.limit
     # Without paths, pytest would decide by its own rule whether `parts` includes a later lab.
     files = [file.relative_to(syllabus.first.tests).as_posix() for file in files_of_lab(grading)]

@@ -103,7 +103,8 @@ def about_score(
         if work.others and not work.files:
             problem = f"its {piece.name} may be in {listed(uploaded_names(s, work.others))}"
             yield Question(problem, (Answer("To choose", CHOOSE, "FILE"),))
-    needs_trials = not is_finished(g) or (grading.hunt_cost and graded_class.missing_trials(graded, "hunt"))
+    lacks_hunt = grading.hunt_cost and graded_class.missing_trials(graded, "hunt")
+    needs_trials = not is_finished(g) or lacks_hunt or graded_class.missing_trials(graded, "scenarios")
     if (needs_trials or graded.outdated) and not s.kept_copy:
         answer = grade_new_download("Pass the download again")
         yield Question("trials must run, but an earlier version of the lab has kept no copy of the files", (answer,))

@@ -29,7 +29,7 @@ from labrun.labs import part_in_name
 from labrun.labs.description import Piece
 from labrun.record import Cause, Record, without_numbers
 from labrun.report.mistakes import failures_by_mistake
-from labrun.report.scoring import cost_of_hunt
+from labrun.report.scoring import cost_of_hunt, is_charged
 from labrun.report.trials_table import grouped
 from labrun.run.trial_id import TrialKey
 
@@ -84,6 +84,7 @@ class HuntResult:
     story: str  # the failing scenario as a lab test; "" if the hunt did not finish
     repeat: str
     cost: float  # points that the submission loses for the scenario
+    hides_cost: bool = False  # whether students may not see yet how many these are
 
 
 @dataclass
@@ -225,22 +226,29 @@ def _describe_files(s: Submission, graded: Mapping[Piece, Work]) -> str:
 def _grade_hunts(
     g: Grading, known: dict[Stage, dict[TrialKey, Record]], tests: Sequence[TestGrade]
 ) -> list[HuntResult]:
-    """The failed hunts. A failing scenario costs a share of the points that the submission has earned in its part."""
-    if not g.hunt:
-        return []
-    hunted = []
-    for key, r in known["hunt"].items():
-        part = part_in_name(key.test)
-        earned = sum(t.score for t in tests if t.part == part)
-        cost = cost_of_hunt(earned, g.hunt_cost) if r.story else 0.0
-        if not r.passed:
-            hunted.append(HuntResult(part, r.cause, r.message, r.story, r.repeat, cost))
-    return hunted
+    """The failed hunts. A failure costs a share of the points that the submission has earned in its part, once."""
+    failures: list[tuple[Record, float]] = []  # each with its share
+    for record in known["scenarios"].values() if g.harm_cost else ():
+        failures.append((record, g.harm_cost if record.story and is_charged(record) else 0.0))
+    for record in known["hunt"].values() if g.hunt else ():
+        failures.append((record, g.hunt_cost if record.story else 0.0))
+
+    by_part: dict[str, HuntResult] = {}
+    for r, share in sorted(failures, key=lambda failure: failure[1], reverse=True):
+        part = part_in_name(r.test)
+        if not r.passed and part not in by_part:
+            cost = cost_of_hunt(sum(t.score for t in tests if t.part == part), share)
+            by_part[part] = HuntResult(part, r.cause, r.message, r.story, r.repeat, cost)
+    return [by_part[part] for part in sorted(by_part)]
 
 
 def hunt_summary(found: HuntResult) -> str:
-    cost = f", which costs {found.cost:g} points" if found.cost else ""
-    return f"{found.part}: {'a hunt found' if found.story else 'the hunt'}: {found.message}{cost}"
+    if not found.story:
+        return f"{found.part}: the hunt: {found.message}"
+    if not found.cost:
+        return f"{found.part}: a hunt found: {found.message}, which costs no points"
+    cost = "points" if found.hides_cost else f"{found.cost:g} points"
+    return f"{found.part}: a hunt found: {found.message}, which costs {cost}"
 
 
 @dataclass(frozen=True)
@@ -325,7 +333,7 @@ def _grade_test(
     points, part = policy.points[test], policy.parts[test]
     if graded.trouble:
         failure = Failure(graded.trouble, [], "", cause="not_run" if graded.not_judged else "import")
-        return TestGrade(test, 0, g.trials, 0.0, points, [failure], part=part, is_hidden=test in g.hidden)
+        return TestGrade(test, 0, g.trials_of(test), 0.0, points, [failure], part=part, is_hidden=test in g.hidden)
     counts = graded.count_trials(test, g)
     records = [known["trials"][key] for key in sorted(known["trials"]) if key.test == test]
     failures = list(_failures(records))

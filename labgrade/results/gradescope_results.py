@@ -7,7 +7,7 @@ from typing import Any
 
 from labgrade.results.grades import Grade, without_secrets
 from labgrade.results.pages.rendering import state
-from labgrade.results.texts import describe_submission, describe_test
+from labgrade.results.texts import describe_hunts, describe_submission, describe_test
 from labrun.report.scoring import Scoring
 
 
@@ -32,13 +32,16 @@ def gradescope_results(g: Grade, scoring: Scoring) -> dict[str, Any]:
     # Nobody can answer a question here, so the student must see the choice of files first
     points = "no score" if g.final_score is None else f"{g.final_score:g} of {g.max_score:g} points"
     shown = g
+    hunts = describe_hunts(g.hunted, with_scenarios=False)
     if any(t.is_hidden for t in g.tests):  # the total and the penalty would tell their results early
         points = "The results of the hidden tests and the total appear when the grades are published"
         shown = replace(g, penalty=0)
+        # So would the cost of a scenario, which is a share of its part's points.
+        hunts = describe_hunts((replace(found, hides_cost=True) for found in g.hunted), with_scenarios=False)
     lines = filter(None, [*g.choices, points, g.notice, *describe_submission(shown)])
     return {
         "score": g.final_score,
-        "output": g.reason or "\n".join(dict.fromkeys(lines)),
+        "output": g.reason or "\n".join([*dict.fromkeys(lines), *hunts]),
         "output_format": "text",
         "visibility": "visible",
         "stdout_visibility": "hidden",

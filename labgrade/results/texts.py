@@ -94,7 +94,8 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str
         counts = [f"{t.passed}/{t.trials}" for t in g.tests]
         details = "; ".join(filter(None, [g.kept and f"kept: {g.kept}", g.lateness, first_failure(g)[:MESSAGE]]))
         rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", details))
-    submitted, trials = counted(len(grades), "submission"), counted(grading.trials, "trial")
+    submitted = counted(len(grades), "submission")
+    trials = grading.describe_trials(t.test for g in grades[:1] for t in g.tests)
     heading = f"{submitted}, {trials} starting at seed {grading.seed}, {grading.mode}:"
     lines = [heading, *table(rows, left=2 if named else 1)]
     if loads := sum(t.loads for g in grades for t in g.tests):
@@ -151,7 +152,14 @@ def describe_grade(g: Grade, scoring: Scoring, test: str = "") -> list[str]:
             lines += [f"  {line}".rstrip() for line in describe_test(t, scoring)]
     if test:
         return lines
-    for found in g.hunted:
-        lines += ["", hunt_summary(found), *(f"    {line}".rstrip() for line in found.story.splitlines())]
+    return [*lines, *describe_hunts(g.hunted)]
+
+
+def describe_hunts(hunted: Iterable[HuntResult], *, with_scenarios: bool = True) -> list[str]:
+    """The lines that a student reads about failed scenarios, with an empty one before each."""
+    lines = []
+    for found in hunted:
+        lines += ["", hunt_summary(found)]
+        lines += [f"    {line}".rstrip() for line in found.story.splitlines() if with_scenarios]
         lines += [f"  {line}" for line in _how_to_repeat(found)]
     return lines

@@ -1,11 +1,12 @@
 """Run the trials of a class, so that a grading can be stopped and started again.
 
-There are two stages, one after the other for the whole class:
+There are three stages, one after the other for the whole class:
 
 1. `trials`: N trials of each test. Each server runs in a process of its own, and a judge runs the test from outside.
    Trials for which the machine was too busy run again (labgrade.running.busy_machine_retries).
-2. `hunt`, if the policy asks for it: a hunt (labrun.hunt) in each part in which the submission has earned points. It
-   can only take points away, or give a human something to look at.
+2. `scenarios`, if the policy has a `harm_cost`: the written scenarios (labrun.hunt) of each part in which the
+   submission has earned points. They can only take points away, or give a human something to look at.
+3. `hunt`, if the policy asks for it: in the same way, a hunt with walks.
 
 A stage consists of independent blocks of trials (labgrade.running.block_runner). They run in processes of this machine
 (Runner) or on a cluster (Cluster). An error that concerns one submission becomes its `trouble`: the submission gets no
@@ -58,6 +59,7 @@ class Batch:
         self._names = names
         self.processes = Processes(graded_class.grading, graded_class.out, secrets, has_secrets=has_secrets)
         self.stage: Stage = STAGES[0]  # the current one
+        self._rounds = 0  # the trials of each test that the current `run` may have
         self.current: list[str] = []  # names of the submissions whose trials are running
         self.has_workers = True  # false while the trials wait for a cluster's first worker
 
@@ -82,7 +84,7 @@ class Batch:
     def counts(self) -> Counts:
         return self.graded_class.counts(self.graded)
 
-    def _blocks(self, stage: Stage) -> Iterator[Block]:
+    def _blocks(self, stage: Stage, rounds: int) -> Iterator[Block]:
         """The blocks of a stage: the first block of each submission, then the second block of each, and so on.
 
         A process runs one block. In virtual time a block has many trials, because starting a process takes as long as
@@ -92,10 +94,10 @@ class Batch:
         grading, tests = self.graded_class.grading, self.graded_class.tests
         virtual = grading.virtual(stage)
         size = BLOCK if virtual else 1
-        for first in range(0, grading.trials, size):
+        for first in range(0, rounds, size):
             for graded in self.graded:
                 missing = self.graded_class.missing_trials(graded, stage)
-                trials = [key for key in missing if first <= key.trial < first + size]
+                trials = [key for key in missing if first <= key.trial < min(first + size, rounds)]
                 if not virtual and len(self._names) == 1:
                     yield from (Block(graded, stage, [key], tests) for key in trials)
                 elif trials:
@@ -107,12 +109,17 @@ class Batch:
         progress: Callable[[], None],
         stages: Sequence[Stage] = STAGES,
         is_over: Callable[[], bool] = lambda: False,
+        *,
+        rounds: int | None = None,
     ) -> None:
         """Run the trials of these stages that have no record yet, and call `progress` regularly.
+
+        With `rounds`, run only so many trials of each test.
 
         Ctrl-C ends the run without losing a record. The run also ends as soon as `is_over` says so, and then
         sets GradedClass.out_of_time. Raises GradingError if the grader itself cannot go on.
         """
+        self._rounds = rounds or max(map(self.graded_class.grading.trials_of, self.graded_class.tests), default=1)
         with disk_errors(self.graded_class.out), ThreadPoolExecutor(MAX_THREADS) as pool:
             try:
                 for self.stage in stages:
@@ -132,7 +139,7 @@ class Batch:
         """Run the trials of the stage that have no record. Return False if there were none, or no time is left."""
         if self.graded_class.out_of_time:
             return False
-        blocks, running, found_any = self._blocks(self.stage), dict[Future[None], Block](), False
+        blocks, running, found_any = self._blocks(self.stage, self._rounds), dict[Future[None], Block](), False
         while True:
             for block in itertools.islice(blocks, max(0, engine.max_blocks(self.stage, retry) - len(running))):
                 running[pool.submit(engine.run, block)] = block

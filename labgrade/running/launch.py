@@ -102,7 +102,7 @@ class Processes:
             isolated=isolated,
             python=running_python(),
         )
-        run.prepare(plan, Task(trials, submission.called, servers))
+        run.prepare(plan, Task(trials, submission.called, servers, seeks_harm=stage == "scenarios"))
 
     def start(
         self, block: Block, copy: Path, run: RunFolder, options: Sequence[str] = (), stdout: int = subprocess.PIPE
@@ -132,13 +132,14 @@ class Processes:
             servers = describe_servers(self._sandbox, limits_of_server)
         self.plan(block, run, todo, str(copy), servers)
         trials = max(key.trial for key in todo) + 1
+        walks = g.hunt if stage == "hunt" else 1  # which the task for the scenarios leaves out
         arguments = [
-            *pytest_arguments(g.for_students() if stage == "hunt" else g),  # a hunt shares its process
+            *pytest_arguments(g if stage == "trials" else g.for_students()),  # a hunt shares its process
             *worker_arguments(run.box),
             f"--report={run.box / 'report'}",
             *([f"--{g.mode}"] if g.mode != "real" else []),
             *(["--isolate", "-p", "labgrade.sandbox.servers"] if judge else []),
-            *([f"--hunt={g.hunt}x"] if stage == "hunt" else [f"--trials={trials}", f"--paper-rules={g.paper}"]),
+            *([f"--trials={trials}", f"--paper-rules={g.paper}"] if stage == "trials" else [f"--hunt={walks}x"]),
             *options,
             *_choose_solutions(g, labs, solution, work, below),
             f"--timeout={0 if virtual else g.limit_of(stage)}",

@@ -95,14 +95,21 @@ class GradedClass:
         if graded.trouble:
             return []
         g = self.grading
-        if stage == "hunt":  # once in each part where it could cost points
-            parts = {part for test, part in self.tests.items() if g.hunt and graded.count_trials(test, g).share > 0}
+        if stage != "trials":  # once in each part where it could cost points
+            is_wanted = g.hunt if stage == "hunt" else g.harm_cost
+            parts = {part for test, part in self.tests.items() if is_wanted and self._may_earn(graded, test)}
             keys = [
                 TrialKey(hunt_of(part.name), 0) for lab in g.syllabus.labs for part in lab.parts if part.name in parts
             ]
         else:
-            keys = [TrialKey(test, trial) for trial in range(g.trials) for test in self.tests]
+            keys = [TrialKey(test, trial) for test in self.tests for trial in range(g.trials_of(test))]
+            keys.sort(key=lambda key: key.trial)
         return [key for key in keys if key not in graded.tally[stage]]
+
+    def _may_earn(self, graded: Graded, test: str) -> bool:
+        """Whether a test has earned points, or has passed so far. The autograder hunts before the later trials."""
+        counts = graded.count_trials(test, self.grading)
+        return counts.share > 0 or 0 < counts.passed == counts.wanted - counts.missing
 
     def counts(self, chosen: Sequence[Graded]) -> Counts:
         """The progress of some submissions."""

@@ -75,6 +75,7 @@ class FolderSettings:
     policy_file: PolicyFile | None = None
     folder: str = ""  # the path that the grades folder had, in case the course is moved
     format: int = FORMAT
+    built_in: str | None = None  # the name of the built-in policy, or "" for none; None if the folder does not tell
 
 
 @dataclass

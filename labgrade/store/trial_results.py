@@ -26,7 +26,7 @@ from labrun.report.tally import Tally
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.run.trial_id import TrialKey
 
-STAGES: tuple[Stage, ...] = ("trials", "hunt")
+STAGES: tuple[Stage, ...] = ("trials", "scenarios", "hunt")
 
 
 class Unjudged(Exception):
@@ -108,7 +108,7 @@ class Graded:
         """All trials on record count, also if the policy asks for fewer by now."""
         tally = self.tally["trials"]
         counted = tally.count(test)
-        missing = sum(TrialKey(test, trial) not in tally for trial in range(g.trials))
+        missing = sum(TrialKey(test, trial) not in tally for trial in range(g.trials_of(test)))
         wanted = counted.known + missing
         return TrialCounts(wanted, missing, counted.passed, replace(g.scoring, trials=wanted).share(counted))
 

@@ -46,7 +46,7 @@ def entries_of(outcome: WorkerOutcome, part: SelectedPart, check: Check, positio
             yield entry(warning, record.changed(message=warning.text), stands_alone=stands_alone)
         return
     failure = failure_in(record)
-    is_own_decision = record.cause == "paper" and failure.symptom in set(record.broken_rules) - part.joint_rules
+    is_own_decision = bool(record.failed_rule) and record.failed_rule not in part.joint_rules
     finding = replace(failure.finding, text=outcome.text or record.message)
     yield entry(finding, record, failure.symptom, stands_alone=is_own_decision)
 

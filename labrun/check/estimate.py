@@ -9,7 +9,7 @@ from typing import Literal, get_args
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
 from labrun.check.entries import Entry
 from labrun.check.results import Results
-from labrun.report.scoring import Counted, PaperRules, Policy, cost_of_hunt
+from labrun.report.scoring import Counted, PaperRules, Policy, cost_of_hunt, is_charged
 from labrun.report.tally import Verdict, verdict_of
 from labrun.run.trial_id import hunt_of
 
@@ -39,7 +39,9 @@ def estimate(policy: Policy, results: Results, part: str, tests: Sequence[str]) 
     shares = {test: _share(policy, results, test) for test in graded}
     points = sum(policy.score(test, share or 0) for test, share in shares.items())
     has_failed_scenario = results.tally(HUNT).count(hunt_of(part)).failed
-    cost = cost_of_hunt(points, policy.hunt_cost) if has_failed_scenario else 0
+    has_done_harm = any(entry.part == part and _is_charged(entry) for entry in results.entries)
+    share = max(policy.hunt_cost if has_failed_scenario else 0, policy.harm_cost if has_done_harm else 0)
+    cost = cost_of_hunt(points, share)
     return Estimate(
         round(points - cost, 2),
         round(sum(policy.points[test] for test in graded), 2),
@@ -54,7 +56,7 @@ def cost_of(
     costs: list[Cost] = []
     for entry in entries:
         costs.append(_cost_of_entry(policy, entry))
-        if entry.record.cause == "paper":
+        if entry.record.failed_rule:
             costs += [_cost_of_failure(policy, *trial) for trial in later_breaks.get(entry.symptom, ())]
     return min(costs, key=get_args(Cost).index)
 
@@ -68,9 +70,15 @@ def _cost_of_entry(policy: Policy, entry: Entry) -> Cost:
         if not policy.scoring.warning_cost or entry.finding.cost != "points" or is_ignored:
             return "costs no points"
         return "costs points" if _is_as_graded(policy, entry.check, entry.record.test) else "may cost points"
-    if entry.check == HUNT and policy.hunt_cost and entry.part in policy.parts.values():
+    is_hunted = entry.check == HUNT and entry.part in policy.parts.values()
+    if is_hunted and (policy.hunt_cost or (policy.harm_cost and _is_charged(entry))):
         return "costs points"
     return _cost_of_failure(policy, entry.check, entry.record.test, verdict_of(entry.record))
+
+
+def _is_charged(entry: Entry) -> bool:
+    """Only a written scenario has a situation. The grader runs no walks for `harm_cost`."""
+    return entry.check == HUNT and bool(entry.record.situation) and is_charged(entry.record)
 
 
 def _cost_of_failure(policy: Policy, check: Check, test: str, verdict: Verdict) -> Cost:

@@ -21,9 +21,10 @@ from dataclasses import dataclass
 from labrpc.harness.wording import joined, shown
 from labrun.check.checks import HUNT
 from labrun.check.entries import Entry
-from labrun.report.sections import fit_failure, rows_of, with_next_step
+from labrun.report.sections import fit_failure, history_of, rows_of, with_next_step
 from labrun.report.sentences import wrap
 from labrun.report.trials_table import table
+from labrun.solution.dismissals import comment_for
 
 MAX_SUMMARY = 150  # characters of a message in the index
 NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the stored kinds, which cannot change
@@ -51,8 +52,31 @@ class Mistake:
     def report(self, width: int, height: int) -> list[str]:
         """Show the mistake as a run of the tests shows its first failure. `height` includes a row for the title."""
         others = self.other_failures(width)
-        screen = fit_failure(self.best.record, self.best.finding.text, width, height - len(others))
-        return [*screen.message, *others, *rows_of(with_next_step(screen, self.best.record).sections, width)]
+        dismissal = self._how_to_dismiss(width)
+        screen = fit_failure(self.best.record, self.best.finding.text, width, height - len(others) - len(dismissal))
+        sections = with_next_step(screen, self.best.record).sections
+        return [*screen.message, *others, *rows_of(sections, width), *dismissal]
+
+    def _how_to_dismiss(self, width: int) -> list[str]:
+        """Offer the comment for a mistake that rests only on a reading of the messages or the fields."""
+        if any(entry.record.is_harm for entry in self.entries):
+            return []
+        kinds = []
+        for entry in self.entries:
+            if entry.level == "failure" and not entry.record.failed_rule:
+                return []  # a check of the test has failed, too
+            if entry.level == "failure":
+                kinds.append(entry.record.failed_rule)
+            elif entry.finding.found_by == "inspection":
+                kinds.append(entry.finding.kind)
+        if not kinds:
+            return []
+        advice, comment = "if your design makes this safe, mark the line with", comment_for(*dict.fromkeys(kinds))
+        return [f"{advice}  {comment}"] if len(advice) + len(comment) + 2 <= width else [advice, f"  {comment}"]
+
+    def history(self, width: int) -> list[str]:
+        """Return the rows above the title, which tell how harm came about."""
+        return rows_of(history_of(self.best.record), width)
 
     def other_failures(self, width: int) -> list[str]:
         return _other_failures(self.best, self.entries[1:], width)
@@ -137,7 +161,7 @@ def _in_few_words(entry: Entry) -> str:
         return shown(message, MAX_SUMMARY)
     if entry.level == "failure" and cause == "died":  # the index has the function already, and needs no thread
         return shown(message.rpartition(" died: ")[2], MAX_SUMMARY)
-    is_named = kind != entry.symptom or cause == "paper"  # by a diagnosis, or by the broken rule
+    is_named = kind != entry.symptom or entry.record.failed_rule  # by a diagnosis, or by the broken rule
     if is_named:
         return NAMES_OF_KINDS.get(kind, kind)
     headline, _, _ = message.partition(": ")  # "expected one leader, got none", without the details

@@ -16,6 +16,7 @@ from labrun.session.hunts.checklist import ChecklistLine, State, count_states, l
 
 # On several cores, a later item may fail a moment before a simpler one. So a mistake waits for the items before it.
 MAX_WAIT = 1.0  # s
+MAX_WAIT_FOR_HARM = 3.0  # s, for a rule that a test has broken. A scenario before it is likely to show the harm
 
 
 @dataclass
@@ -103,11 +104,16 @@ class LiveView:
         if group[0].level == "warning":
             return not any(item.is_opening for item in running)
         is_first = not running or runner.queue.index(running[0]) >= position
-        return is_first or time.monotonic() > min(self._found_at[entry.key] for entry in group) + MAX_WAIT
+        record = group[0].record
+        lacks_harm = group[0].check != HUNT and record.failed_rule and not record.is_harm
+        patience = MAX_WAIT_FOR_HARM if lacks_harm else MAX_WAIT
+        return is_first or time.monotonic() > min(self._found_at[entry.key] for entry in group) + patience
 
     def _show(self, mistake: Mistake, addition: str = "") -> None:
         self._shown_rows[mistake.number] = mistake.other_failures(self.width)
         colour = "yellow" if mistake.best.level == "warning" else "red"
+        if history := mistake.history(self.width):
+            self.write(ChecklistLine("\n".join(history)))
         self.write(ChecklistLine(f" {mistake.title}{addition} ".center(self.width, "="), colour))
         self.write(ChecklistLine("\n".join(mistake.report(self.width, self.height))))
         if not self.is_full:

@@ -160,7 +160,7 @@ class ItemMaker:
         check = next(check for check in self.checks.values() if check.is_graded)
         graded = [test for test in part.tests_of(check) if test in policy.points]
         row = MORE_SEEDS if check.name == TESTS.name else check.row
-        trials = self._trials(part, check, dict.fromkeys(graded, policy.scoring.trials), row)
+        trials = self._trials(part, check, {test: policy.scoring_of(test).trials for test in graded}, row)
         return trials + (self._walks(part, policy.walks) if graded and policy.hunt_cost else [])
 
     def _trials(self, part: SelectedPart, check: Check, totals: Mapping[str, int], row: str = "") -> list[Item]:

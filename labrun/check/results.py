@@ -154,6 +154,8 @@ class Results:
         self._add_notes(tried.notes)
         if tried.has_failed:
             self.tally(HUNT).verdicts.setdefault(item.test, {})[tried.seed] = "failure"
+        if tried.is_off_topic:  # the line of that rule shows the failure
+            return "not reached"
         if tried.has_failed or entries:
             return "with a warning" if not tried.has_failed and _are_warnings(entries) else "FAILED"
         if not item.repeats:
@@ -224,11 +226,8 @@ class Results:
 
     def reported_rules(self, part: SelectedPart) -> frozenset[str]:
         """Return the rules for which a part has a failure."""
-        rules: set[str] = set()
-        for entry in self.entries_in(part):
-            if entry.level == "failure" and entry.record.cause == "paper":
-                rules.update(entry.record.broken_rules[:1])  # the first one has failed the trial
-        return frozenset(rules)
+        failures = (entry.record for entry in self.entries_in(part) if entry.level == "failure")
+        return frozenset(record.failed_rule for record in failures if record.failed_rule)
 
     def has_failed(self, part: SelectedPart, test: str = "") -> bool:
         """Whether a part, or one of its tests, has a failure among its entries."""

@@ -40,6 +40,7 @@ from labrun.session.command_line.seeds import begin_run
 from labrun.session.command_line.settings import get_settings, terminal_width
 from labrun.session.hunts.checklist import ChecklistLine
 from labrun.session.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
+from labrun.solution.dismissals import dismissals_in
 from labrun.solution.stateless_modules import may_keep_state
 
 SECONDS_BETWEEN_LINES = 0.25  # of progress
@@ -142,6 +143,7 @@ class CheckSession:
             has_stopped=view.is_full,
             unstarted_parts=[part.name for lab in unstarted_labs(config) for part in lab.parts],
             syntax_errors=errors,
+            dismissals=dismissals_in(sorted(tests.modules())),
             is_verbose=is_verbose,
         )
 

@@ -12,6 +12,8 @@ from labrun.explain.stored_form import store_wrong_step
 from labrun.report.stored_finding import StoredFinding
 from labrun.run.evidence import has_facts
 from labrun.run.trial_result import TrialResult
+from labwatch.findings.finding import Finding
+from labwatch.source import Line
 
 MAX_FINDINGS = 20  # of a trial
 
@@ -35,12 +37,20 @@ def inspect_trial(result: TrialResult) -> Inspection:
         detectors = result.settings.tools.diagnostics().inspections
         for finding in (finding for detector in detectors for finding in detector(trial)):
             key = finding.kind, finding.blamed
-            if finding.certainty != "suspected" and key not in found and len(found) < MAX_FINDINGS:
+            if finding.certainty == "suspected" or key in found or len(found) >= MAX_FINDINGS:
+                continue
+            if not _is_dismissed(finding, result):
                 found[key] = store_wrong_step(finding, trial)
         unchecked = tuple(map(shown, trial.unchecked_steps()))
     except Exception as e:
         unchecked = (_not_checked(f"of an internal error; please report it: {e!r}"),)
     return Inspection(tuple(found.values()), unchecked)
+
+
+def _is_dismissed(finding: Finding, result: TrialResult) -> bool:
+    """The comment may be on any line that the report names, such as the caller of a helper. Without one, anywhere."""
+    lines: list[Line | None] = [line for line in (finding.blamed, *finding.places, *finding.lines) if line]
+    return any(result.settings.dismisses(finding.kind, line) for line in lines or [None])
 
 
 def _obstacle(result: TrialResult) -> str:

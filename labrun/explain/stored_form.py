@@ -8,7 +8,7 @@ from dataclasses import replace
 from labrpc.harness.wording import shown
 from labrun.explain.excerpts import make_excerpts
 from labrun.explain.sanitizing import sanitize_facts, stored
-from labrun.record import cause_of
+from labrun.record import cause_of, is_harm
 from labrun.report.stored_finding import NO_FAILURE, ShownCode, StoredFinding, likely_cause
 from labrun.run.evidence import has_facts, line_at
 from labrun.run.trial_result import TrialResult
@@ -37,7 +37,14 @@ def store_failure(findings: Sequence[Finding], lines: Sequence[Highlight], resul
     elif main := main_finding(findings):
         kind, place = main.kind, most_telling_line(main, trial)
     failure = replace(failure, kind=shown(kind), place=shown(str(place or "")))
-    if with_table := next((finding for finding in findings if finding.table), None):
+    history = None
+    if result.error is not None and is_harm(result.error):
+        history = trial.harm_history()
+        failure = replace(failure, requirement=trial.requirement_against(kind))
+    if history:
+        rows = sanitize_facts(_aligned(history.rows), trial.evidence.journal)
+        failure = replace(failure, history=(history.caption, *rows), period=history.period)
+    elif with_table := next((finding for finding in findings if finding.table), None):
         failure = replace(failure, table=_aligned(with_table.table), caption=with_table.caption)
     reason = _why_facts_are_missing(result)
     return failure.with_note(reason) if reason else failure

@@ -10,6 +10,7 @@ lab's generator has drawn. Each runs in its own simulated world, under the lab's
     bodies     the code that each kind of scenario runs in its world
     execute    run one scenario in one simulated world
     search     the hunt: run scenarios until one fails
+    harm       lead a broken rule on to its harm
     shrink     make a failing walk shorter
     printing   print a scenario as a file with a lab test
 

@@ -11,8 +11,8 @@ from types import CodeType
 from typing import Any
 
 from labrpc.harness.failures import LabFailure
-from labrun.hunt.scenario import Arguments
-from labrun.hunt.walks import FINISH, Lines, Walks
+from labrun.hunt.scenario import Arguments, Scenario
+from labrun.hunt.walks import FINISH, Walks
 from labrun.hunt.written import Function
 from labrun.record import message_of
 from labrun.run.trial_run import TrialRun
@@ -72,11 +72,13 @@ class WrittenBody(ScenarioBody):
 
 
 class WalkBody(ScenarioBody):
-    """Executes the lines of a walk until a rule is broken. `executed` includes the line that has failed."""
+    """Executes a walk until a rule is broken, or to its end. `executed` includes a line that has failed."""
 
-    def __init__(self, lines: Lines, walks: Walks, *, is_patient: bool) -> None:
+    def __init__(self, walk: Scenario, walks: Walks, *, is_patient: bool) -> None:
         self.executed: list[str] = []
-        self._lines = lines
+        self.times: list[float] = []  # s, at which each of these lines began
+        self._lines = walk.lines
+        self._passes_rules = walk.passes_rules
         self._walks = walks
         self._is_patient = is_patient
 
@@ -85,16 +87,17 @@ class WalkBody(ScenarioBody):
         return "\n".join(self._lines)
 
     def _run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
-        self.executed = []
+        self.executed, self.times = [], []
         next_question = 0.0  # s
         with eval(_compiled(self._lines[0]), {"make_config": make_config}) as cfg:
             cfg.walk.is_patient = self._is_patient
             for drawn in (*self._lines[1:], FINISH):
                 if line := self._walks.adapt(drawn, cfg):
                     self.executed.append(line)
+                    self.times.append(run.rules.now() if run.rules else 0.0)
                     eval(_compiled(line), {"cfg": cfg})
                 if run.rules and cfg.seconds() >= next_question:
-                    if run.rules.failing:
+                    if run.rules.failing and not self._passes_rules:
                         return
                     next_question = QUESTION_GROWTH * cfg.seconds()
 

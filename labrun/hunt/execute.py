@@ -23,7 +23,7 @@ from labrun.hunt.plan import Plan, hunts_of
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.walks import FINISH, tidy
 from labrun.hunt.written import Learned, Written
-from labrun.record import Cause, cause_of, message_of, without_numbers
+from labrun.record import Cause, cause_of, is_harm, message_of, without_numbers
 from labrun.run.stalls import StallLine
 from labrun.run.trial_id import hunt_of
 from labrun.run.trial_result import MAX_FILES, TrialResult
@@ -52,6 +52,10 @@ class Outcome:
     seed: int  # of its world
     kind: tuple[Cause, str] | None = None  # equal for failures of one kind; None if the scenario has passed
     message: str = ""
+    is_harm: bool = False  # see labrun.record.is_harm
+    rule: str = ""  # the first one that it has broken, apart from the reported ones
+    rule_time: float = 0.0  # s, when it did so
+    wrong_steps: Sequence[str] = ()  # with --inspect: their kinds
     warnings: dict[str, str] = field(default_factory=dict)  # by kind
     symptoms: Sequence[str] = ()  # with --inspect: a text for each wrong step, warning and failure
     reported_rules: tuple[str, ...] = ()  # broken rules that did not end the run (`Target.reported_rules`)
@@ -62,12 +66,18 @@ class Outcome:
     work: int = field(default=0, compare=False)  # scheduling events
     # Of a walk:
     lines: Sequence[str] = ()  # the executed ones
+    line_times: Sequence[float] = ()  # s, at which each of them began
     is_drawn: bool = False  # whether the generator draws it with this seed; a shrunk or stored one may differ
     is_hang: bool = False  # whether it has failed in a check that was overdue
     # Of a written scenario:
     has_missed_a_state: bool = False  # whether it has waited in vain
     missed_state: str = ""  # for which state, unless it has waited for a thread to stall
     learned: Sequence[Any] = ()  # its result, or the lines at which it could hold threads
+
+    @property
+    def mistakes(self) -> list[str]:
+        """The name of its broken rule, or else those of its wrong steps and warnings."""
+        return [self.rule] if self.rule else [*self.wrong_steps, *self.warnings]
 
 
 @dataclass(frozen=True)
@@ -78,8 +88,11 @@ class Target:
     part: str
     schedule: Schedule = "random"
     race_share: float | None = None  # None without the race detector
+    honours_dismissals: bool = field(default=True, kw_only=True)
+    rules_first: bool = field(default=True, kw_only=True)  # as in TrialSettings
     # A scenario continues past these. --check adds each rule that it has reported, to find other mistakes.
     reported_rules: set[str] = field(default_factory=set, compare=False)
+    first_failures: dict[object, Outcome | None] = field(default_factory=dict, init=False, compare=False)  # for Hunt
     _learnings: dict[object, Outcome] = field(default_factory=dict, init=False, compare=False)
 
     @property
@@ -102,6 +115,15 @@ class Target:
             self.settings_for(survey, LEARNING_SEED, keep_journal=True, counts_lines=True, paper="off")
         )
         return Activity.of(result.journal, result.stalls)
+
+    @functools.cached_property
+    def followers_send_requests(self) -> bool:
+        """Whether followers need their own requests. Scenarios drop these only to keep a follower from an election."""
+        if self.plan.probe_followers is None:
+            return False
+        probe = WrittenBody(self.plan.probe_followers, ())
+        run_scenario(self.settings_for(Scenario(), LEARNING_SEED, body=probe, paper="off"))
+        return probe.result is True
 
     def walk(self, seed: int) -> Scenario:
         return Scenario(tidy(self.plan.walks.generate(Random(f"{seed}:{self.test}:walk"), self.activity)))
@@ -138,7 +160,7 @@ class Target:
     def body_of(self, scenario: Scenario, *, is_patient: bool = True) -> ScenarioBody:
         if scenario.name:
             return WrittenBody(self.plan.written[scenario.name].function_of(scenario), scenario.arguments)
-        return WalkBody(scenario.lines, self.plan.walks, is_patient=is_patient)
+        return WalkBody(scenario, self.plan.walks, is_patient=is_patient)
 
     def settings_for(self, scenario: Scenario, seed: int, **changes: Any) -> TrialSettings:
         settings = TrialSettings(
@@ -149,9 +171,10 @@ class Target:
             body=self.body_of(scenario),
             paper="fail",
             reported_rules=frozenset(self.reported_rules),
+            honours_dismissals=self.honours_dismissals,
             schedule=self.schedule,
             race_share=self.race_share,
-            rules_first=True,
+            rules_first=self.rules_first,
             ends_floods=True,
         )
         return replace(settings, **changes)
@@ -173,20 +196,34 @@ def execute(
     if error is not None:
         outcome.message = message_of(error)
         kind = error.rule if isinstance(error, PaperBroken) else without_numbers(outcome.message)
-        outcome.kind = cause_of(error), kind
+        outcome.kind, outcome.is_harm = (cause_of(error), kind), is_harm(error)
     if result.stalls:
         outcome.unreached_stalls = result.stalls.unreached
     if result.rules:
         outcome.warnings, outcome.reported_rules = result.rules.warnings, result.rules.broken_reported
+        if failing := result.rules.failing:
+            outcome.rule, outcome.rule_time = failing[0].kind, failing[0].events[-1].time
     if hasattr(body.cfg, "duties"):
         outcome.warnings |= body.cfg.duties.warnings
     if isinstance(body, WalkBody):
         _add_facts_of_walk(outcome, body, target.plan.walks.first_lines)
     elif isinstance(body, WrittenBody):
         _add_facts_of_written(outcome, body, result)
-    if depth != "verdict":
-        outcome.symptoms = _symptoms(result, outcome)
+    if _has_cut_a_needed_request(target, outcome, body):
+        outcome.kind, outcome.has_missed_a_state = None, True
+        outcome.missed_state = "the servers agree without the requests of a follower, which your design needs"
+    elif depth != "verdict":
+        _add_symptoms(outcome, result)
     return outcome
+
+
+def _has_cut_a_needed_request(target: Target, outcome: Outcome, body: ScenarioBody) -> bool:
+    """Whether a scenario has demanded progress while it dropped requests that this design cannot do without."""
+    has_waited_in_vain = outcome.kind is not None and outcome.kind[0] in ("lab", "duty") and not outcome.is_harm
+    if not has_waited_in_vain or body.cfg is None or target.plan.probe_followers is None:
+        return False
+    has_cut = body.cfg.delays.has_ended_with_one_way_cut or body.cfg.duties.has_ended_with_one_way_cut
+    return has_cut and target.followers_send_requests
 
 
 def run_scenario(settings: TrialSettings) -> TrialResult:
@@ -199,7 +236,8 @@ def run_scenario(settings: TrialSettings) -> TrialResult:
 def _add_facts_of_walk(outcome: Outcome, body: WalkBody, first_lines: int) -> None:
     drawn = outcome.scenario.lines
     executed = (drawn[0], *(line for line in body.executed if line != FINISH))
-    outcome.scenario, outcome.lines = Scenario(max(executed, drawn[:first_lines], key=len)), body.executed
+    outcome.scenario = replace(outcome.scenario, lines=max(executed, drawn[:first_lines], key=len))
+    outcome.lines, outcome.line_times = body.executed, body.times
     is_of_check = outcome.kind is not None and outcome.kind[0] in ("lab", "duty")
     outcome.is_hang = is_of_check and body.cfg is not None and body.cfg.walk.is_overdue
 
@@ -214,8 +252,8 @@ def _add_facts_of_written(outcome: Outcome, body: WrittenBody, result: TrialResu
         outcome.unchecked = result.rules.unchecked
 
 
-def _symptoms(result: TrialResult, outcome: Outcome) -> list[str]:
-    """Return a text for each wrong step of a run, and for its failure or its warnings. Equal texts are one symptom.
+def _add_symptoms(outcome: Outcome, result: TrialResult) -> None:
+    """Add a text for each wrong step of a run, and for its failure or its warnings. Equal texts are one symptom.
 
     A warning's text names the first wrong step that had an effect, because the warning may follow from it.
     """
@@ -224,6 +262,8 @@ def _symptoms(result: TrialResult, outcome: Outcome) -> list[str]:
     findings, unchecked = inspect_trial(result) if result.recording else ((), ())
     found = [*(f"{wrong.certainty}: {wrong.kind} at {wrong.place}" for wrong in findings), *unchecked]
     if result.error is not None:
-        return [*found, f"{result.settings.test}, {symptom_of(result.error)}: {explain(result).failure.name}"]
-    cause = next((wrong.kind for wrong in findings if wrong.has_effect), "")
-    return [*found, *(f"{kind}: {cause}" for kind in outcome.warnings)]
+        found.append(f"{result.settings.test}, {symptom_of(result.error)}: {explain(result).failure.name}")
+    else:
+        cause = next((wrong.kind for wrong in findings if wrong.has_effect), "")
+        found += [f"{kind}: {cause}" for kind in outcome.warnings]
+    outcome.symptoms, outcome.wrong_steps = found, [wrong.kind for wrong in findings]

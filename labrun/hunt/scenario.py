@@ -19,6 +19,7 @@ class Scenario:
     name: str = ""  # of the function
     arguments: Arguments = ()  # that follow `make_config`, in one case of a sweep
     learns: bool = False  # whether it is the run in which a sweep learns its cases
+    passes_rules: bool = False  # whether a walk goes on after a broken rule, as a written scenario always does
 
 
 @dataclass
@@ -42,3 +43,4 @@ class Tried(msgspec.Struct, frozen=True, tag=True):
     is_reached: bool  # whether it has reached its situation, or that of any of its cases
     situation: str = ""
     notes: tuple[str, ...] = ()  # about what the hunt could not check
+    is_off_topic: bool = False  # whether it has failed only for a rule that other scenarios are about

@@ -19,10 +19,9 @@ from __future__ import annotations
 import re
 from collections import defaultdict
 from collections.abc import Callable, Container, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from labrun.hunt.execute import Outcome, Target, execute
-from labrun.hunt.scenario import Scenario
 from labrun.hunt.walks import Lines, Walks, pause_in, sleep, tidy
 
 SEEDS_TRIED = (1, 5)  # for each candidate in the first pass, and in the second. Five is a guess
@@ -80,7 +79,9 @@ class Shrinking:
                     return None
                 self._tried.add((lines, seed))
                 # Proving a hang takes ten times as long as the walk itself, so only the last result gets the proof.
-                outcome = execute(self.target, Scenario(lines), seed, is_patient=not self.first.is_hang)
+                outcome = execute(
+                    self.target, replace(self.first.scenario, lines=lines), seed, is_patient=not self.first.is_hang
+                )
                 self.runs += 1
                 self.work += outcome.work
                 self.seconds += outcome.seconds
@@ -93,6 +94,10 @@ class Shrinking:
         first = self.first
         if first.is_hang:
             return outcome.is_hang
+        if (
+            first.is_harm and not outcome.is_harm
+        ):  # two leaders have the same kind, whether or not GetState confirms them
+            return False
         return outcome.kind == first.kind and (first.kind is not None or next(iter(first.warnings)) in outcome.warnings)
 
     def _confirm(self) -> None:

@@ -41,6 +41,10 @@ class Walks(ABC):
     def simpler(self, lines: Lines) -> Iterator[Lines]:
         """Yield the walk with one simpler argument each, such as fewer servers."""
 
+    def endings(self, lines: Lines) -> Iterator[Lines]:
+        """Yield steps that may turn a rule which these lines have just broken into harm."""
+        yield from ()
+
     def adapt(self, line: str, cfg: Any) -> str:
         """Return the line to execute and to print in place of a drawn one, or "" for none. Do not change the run."""
         return line

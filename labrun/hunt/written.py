@@ -2,7 +2,7 @@
 
 To add one, write a function in a lab's folder `scenarios`:
 
-    @LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3")
+    @LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES)
     def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> None:
         '''A request with one entry arrives after the next entry is committed.'''
         with make_config(3) as cfg, cfg.scenario as scenario:
@@ -11,6 +11,9 @@ To add one, write a function in a lab's folder `scenarios`:
 The name says the rule, and the docstring the *situation* that the scenario sets up. The waits of `cfg.scenario` tell
 whether it has reached that situation. A failure prints the function's body as a test, so the body may use no name of
 its module. A subject runs its scenarios in the order of the file, so put the simplest first.
+
+`about` lists the rules and wrong steps that the scenario tests. If breaking one of them is unsafe, go on until a
+solution that has broken it does harm (labrun.hunt.harm).
 
 A *sweep* is a function with further arguments, which runs once for each of its cases. Its docstring has the names of
 the arguments in braces.
@@ -59,6 +62,7 @@ class Written:
     subject: Subject
     source: str  # the place of its rule in the paper or the assignment
     cases: Sequence[Arguments] | Learned
+    about: Sequence[str] = ()  # the names of rules, warnings and wrong steps
 
     @property
     def name(self) -> str:
@@ -97,11 +101,13 @@ class Subject:
     name: str
     scenarios: list[Written] = field(default_factory=list)
 
-    def scenario[F: Function](self, source: str, *, cases: Sequence[Arguments] | Learned = ((),)) -> Callable[[F], F]:
+    def scenario[F: Function](
+        self, source: str, *, about: Sequence[str] = (), cases: Sequence[Arguments] | Learned = ((),)
+    ) -> Callable[[F], F]:
         """Add a function to this subject. `source` is the place of its rule in the paper or the assignment."""
 
         def add(function: F) -> F:
-            self.scenarios.append(Written(function, self, source, cases))
+            self.scenarios.append(Written(function, self, source, cases, about))
             return function
 
         return add

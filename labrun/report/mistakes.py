@@ -18,13 +18,12 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
-from labrun.record import Kind, Record, without_numbers
+from labrun.record import WRONG_RESULTS, Kind, Record, without_numbers
 from labrun.report.stored_finding import Excerpt, StoredFinding
 
 MAX_SYMPTOM = 60  # characters; the rest of a message has mostly values
 
-WRONG_RESULTS = ("wrong result", "served by a minority")  # values of Record.failure_kind
-HANGS = ("no return", "no progress", "no election", "no agreement", "duty", "flood")
+HANGS = ("no return", "no progress", "no election", "no agreement", "duty", "flood")  # values of Record.failure_kind
 
 Level = Literal["failure", "wrong step", "warning"]
 
@@ -102,8 +101,8 @@ def _proof_of_failure(main: StoredFinding, record: Record) -> Proof | None:
         if finding.kind in record.broken_rules:  # a rule reads only messages, so it blames no line
             return Proof("rule", finding.kind)
 
-    if record.cause == "paper" and record.broken_rules:  # the rule has failed the trial, and no diagnosis says more
-        return Proof("rule", record.broken_rules[0])
+    if record.failed_rule:  # no diagnosis says more
+        return Proof("rule", record.failed_rule)
     return None
 
 
@@ -257,6 +256,7 @@ def _rank(occurrence: Occurrence) -> tuple[bool, ...]:
         proof is not None and proof.source == "rule",  # the other proofs have lines
         not occurrence.finding.code,
         not occurrence.finding.place,
+        not (occurrence.level == "failure" and record.is_harm),  # harm shows why the mistake matters
         bool(occurrence.reported_rules),  # its trial went on past a broken rule, so it may be an effect
         not occurrence.stands_alone,
         has_only_a_note,
@@ -273,8 +273,8 @@ def failure_in(record: Record) -> Occurrence:
 
 def _symptom_in(record: Record) -> str:
     """Return the rule that has failed a trial, or else the beginning of its message without the values."""
-    if record.cause == "paper" and record.broken_rules:
-        return record.broken_rules[0]
+    if record.failed_rule:
+        return record.failed_rule
     # Go's messages contain commands, as in "one(apple) failed" and "commit index=2 server=1 apple".
     without_commands = re.sub(r"\(.*?\)|index=.*", "", record.message)
     return without_numbers(without_commands)[:MAX_SYMPTOM] or "failure"

@@ -21,8 +21,8 @@ from labrun.record import Record
 Rule = Literal["all", "share"]
 NotRun = Literal["fail", "leave out"]
 PaperRules = Literal["off", "warn", "safety", "fail"]
-"""The settings for a broken rule of the paper, the mildest first. With "safety", a proved violation of safety fails the
-trial, and any other broken rule is a warning."""
+"""The settings for a broken rule of the paper, the mildest first. With "safety", only harm fails the trial, and any
+other broken rule is a warning."""
 DEFAULT_PAPER: PaperRules = "safety"
 POINTS = 10.0  # for each test, unless the policy says otherwise
 
@@ -93,6 +93,15 @@ def without_confirm(settings: Mapping[str, Any]) -> dict[str, Any]:
     return converted
 
 
+def is_charged(scenario: Record) -> bool:
+    """Whether the failure of a written scenario costs a policy's `harm_cost`.
+
+    Harm does, and so does an exception, because a solution's own `assert` often notices the harm first. Both are facts
+    in any design. A broken rule rests on a reading of the messages, and a liveness check on a limit of the lab's own.
+    """
+    return scenario.is_harm or scenario.cause == "died"
+
+
 def cost_of_hunt(earned: float, share: float) -> float:
     """The points that a failing scenario costs: a share of those that the tests of its part have earned."""
     return round(earned * share, 2)
@@ -110,6 +119,8 @@ class Policy:
     parts: dict[str, str] = field(default_factory=dict)  # of each graded test; earlier releases did not store them
     hidden_points: float = 0.0  # of further tests, which a handout lacks
     walks: int = 0  # of each part's hunt
+    harm_cost: float = 0.0  # see `is_charged`
+    test_trials: dict[str, int] = field(default_factory=dict)  # for single tests, in place of `scoring.trials`
 
     @classmethod
     def of(cls, settings: Mapping[str, Any], tests: Mapping[str, str]) -> Policy:
@@ -122,7 +133,12 @@ class Policy:
             hunt_cost=settings["hunt_cost"] if settings.get("hunt") else 0,
             parts=dict(tests),
             walks=settings.get("hunt", 0),
+            harm_cost=settings.get("harm_cost", 0.0),
+            test_trials=settings.get("test_trials", {}),
         )
+
+    def scoring_of(self, test: str) -> Scoring:
+        return replace(self.scoring, trials=self.test_trials.get(test, self.scoring.trials))
 
     def score(self, test: str, share: float) -> float:
         """Return the points of a test that has earned this `Scoring.share`."""

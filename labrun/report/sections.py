@@ -26,6 +26,7 @@ REMARKS = "remarks"  # in place of LIKELY_CAUSES, if no finding is linked to the
 REPEAT_WITH = "repeat with"
 SIMILAR = "virtual time fails in the same way; the rest is about that run"
 LOGS = "terms in the logs"  # begins the caption of a table
+HISTORY = "how it came about"  # likewise
 _SITUATION, _TABLE = object(), object()  # parts of a report
 _TITLE_OF_EXCERPT = re.compile(r".*\.py:\d+( in |, |$)")
 
@@ -41,6 +42,7 @@ class Screen(NamedTuple):
     message: list[str]  # rows
     sections: list[Section]
     omitted: list[Section]  # the other causes and facts
+    above: Sequence[Section] = ()  # how harm came about. It may scroll off the screen
 
     def rest(self, *, with_all_facts: bool) -> list[Section]:
         """Return the omitted sections. Facts that did not fit beside the code seldom help, so they are for -v."""
@@ -52,14 +54,15 @@ def fit_failure(record: Record, message: str, width: int, height: int) -> Screen
     if record.similar:
         notice = wrap(f"({SIMILAR})", width)
         screen = fit_failure(record.similar, record.similar.message, width, height - len(notice))
-        return Screen([*notice, *screen.message], screen.sections, [*_real_command(record), *_labelled(screen.omitted)])
+        omitted = [*_real_command(record), *_labelled(screen.omitted)]
+        return screen._replace(message=[*notice, *screen.message], omitted=omitted)
     report = _Report(record, message, width)
     chosen = report.essentials()
     for parts in report.additions():
         larger = chosen.union(parts)
         if report.height(larger) <= height:
             chosen = larger
-    return Screen(report.message(chosen), report.sections(chosen), report.omitted(chosen))
+    return Screen(report.message(chosen), report.sections(chosen), report.omitted(chosen), history_of(record))
 
 
 def with_next_step(screen: Screen, record: Record) -> Screen:
@@ -76,7 +79,8 @@ def explanation_of(record: Record, width: int, *, with_all_facts: bool = True) -
         of_similar = explanation_of(record.similar, width, with_all_facts=with_all_facts)
         return [*_real_command(record), (SIMILAR, record.similar.message), *of_similar]
     screen = fit_failure(record.without_causes().changed(repeat=""), "", width, FULL_HEIGHT)
-    sections = {GROUPS: "", _title_of_causes(record): "\n".join(_causes(record))}
+    causes = [*_requirement_of(record), *_causes(record)]
+    sections = {GROUPS: "", **dict(screen.above), _title_of_causes(record): "\n".join(causes)}
     for title, text in (*screen.sections, *screen.rest(with_all_facts=with_all_facts), (REPEAT_WITH, record.repeat)):
         sections[title] = f"{sections[title]}\n{text}" if sections.get(title) else text
     return _without_empty(list(sections.items()))
@@ -90,7 +94,7 @@ def code_of(record: Record, width: int) -> list[Section]:
 
 def is_explanation(section: Section) -> bool:
     title = section[0]
-    return title.startswith((FACTS, GROUPS, LOGS, LIKELY_CAUSES, REMARKS, REPEAT_WITH, SIMILAR)) or bool(
+    return title.startswith((FACTS, GROUPS, LOGS, HISTORY, LIKELY_CAUSES, REMARKS, REPEAT_WITH, SIMILAR)) or bool(
         _TITLE_OF_EXCERPT.match(title)
     )
 
@@ -113,7 +117,7 @@ class _Report:
     def __init__(self, record: Record, message: str, width: int) -> None:
         self._record = record
         sentence, details = split_message(record.message, message)
-        self._sentence = wrap(sentence, width) if sentence else []
+        self._sentence = wrap("\n".join([sentence, *_requirement_of(record)]), width) if sentence else []
         self._details = [wrap(line, width) for line in details]  # such as the positions of threads
         self._situation = wrap(f"this scenario aims at: {record.situation}", width) if record.situation else []
         self._width = width
@@ -203,6 +207,18 @@ class _Report:
         table = "\n".join(self._failure.table) if caption and _TABLE not in chosen else ""
         title = _title_of_causes(self._record)
         return _without_empty([(title, "\n".join(causes)), (caption, table), (FACTS, "\n".join(facts))])
+
+
+def _requirement_of(record: Record) -> list[str]:
+    return [f"the rule that prevents this: {record.failure.requirement}"] if record.failure.requirement else []
+
+
+def history_of(record: Record) -> list[Section]:
+    """Return the section that tells how the harm of a failure came about, if there is one."""
+    if not record.failure.history:
+        return []
+    caption, *rows = record.failure.history
+    return [(caption, "\n".join(rows))]
 
 
 def _main_of(excerpt: Excerpt) -> Statement:

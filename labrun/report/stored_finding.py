@@ -86,6 +86,8 @@ class StoredFinding:
     table: tuple[str, ...] = ()  # rows about the state of the servers
     caption: str = ""  # of the table, unless it is that of the groups
     is_other_mistake: bool = False  # whether it is certainly wrong, but has no link to the failure
+    requirement: str = ""  # of a failure that is harm: the demand of the protocol that would have prevented it
+    history: tuple[str, ...] = ()  # of such a failure: a caption, and the rows that tell how it came about
 
     def with_note(self, note: str) -> StoredFinding:
         """Return the finding with a sentence that says why it has no facts."""

@@ -18,7 +18,7 @@ import pytest
 
 from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
-from labrun.record import Cause, cause_of, message_of
+from labrun.record import Cause, cause_of, is_harm, message_of
 from labrun.report.trials_table import LOAD_REMEDY
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import TrialRun
@@ -46,8 +46,6 @@ TOLERANCE_BY_KIND: dict[FailureKind, Tolerance] = {
     "too slow": Tolerance(0.25, TIME_LIMIT),  # a mean over the whole test
 }
 """The first two checks try again for seconds, and so outlast an election. The tool bench_stalls measures this."""
-
-WRONG_RESULTS: tuple[FailureKind, ...] = ("wrong result", "served by a minority")  # no delay explains them
 
 
 class TooBusy(LabFailure):
@@ -96,9 +94,9 @@ def _floods(result: TrialResult) -> bool:
 
 
 def _is_wrong_on_any_machine(result: TrialResult, error: BaseException, events: Sequence[Event]) -> bool:
-    if result.seen.busy_loop or result.seen.self_deadlocks or kind_of(error) in WRONG_RESULTS:
+    if result.seen.busy_loop or result.seen.self_deadlocks or is_harm(error):
         return True
     rules = result.checked_rules
     if rules and cause_of(error) == "lab" and not any(isinstance(e, Sent) and e.server >= 0 for e in events):
         return True  # the servers of a protocol with rules call each other unasked, and none has even tried
-    return bool(rules and rules.failing)
+    return bool(rules and rules.breaks_safety)

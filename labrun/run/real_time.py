@@ -79,10 +79,9 @@ class RealTimeRun(TrialRun):
     def _make_config(self, lifetime: contextlib.ExitStack, /, *args: Any, **kwargs: Any) -> Config:
         """Load the solution until `lifetime` is closed, and create its servers."""
         journal = Journal(time.monotonic, RING)
-        journal.calls = self._calls.examine
-        if (
-            self.settings.paper == "fail"
-        ):  # checking delays some threads, so by default the journal is checked afterwards
+        journal.calls.append(self._calls.examine)
+        # Checking delays some threads, so by default the journal is checked afterwards.
+        if self.settings.paper == "fail":
             self.follow_rules(journal)
         capture = self._context.enter_context(OutputCapture(journal, threading.get_ident))
         out = capture.reinstall_after(self.out)
@@ -94,4 +93,5 @@ class RealTimeRun(TrialRun):
         # Only now: loading the solution keeps this thread computing, for seconds on a busy machine.
         self._sampler = self._sampler or self._context.enter_context(BusyLoopSampler(self._is_solution_file))
         config: Config = trial.make_config(*args, **kwargs)
+        self.watch_for_harm(config, journal, threading)
         return config

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from labwatch.state.recording import Recording
 
 MAX_FILES = 100  # of a solution, in which explanations look for lines
+MAX_HARMLESS_PAUSES = 0.25  # s in all. Longer ones can start an election
 
 
 class RaceFound(Exception):
@@ -110,12 +111,19 @@ class TrialResult:
         """The `rules`, or else the same check of the finished journal. None if that is impossible."""
         if self.uses_stand_in:
             return None
-        if self.rules or self.journal is None:
-            return self.rules
-        rules = new_rule_check(self.settings, self.journal)
-        if rules and self.trial and self.trial.new_clock:
+        rules = self.rules
+        if rules is None and self.journal is not None:
+            rules = new_rule_check(self.settings, self.journal)
+            rules = rules and rules.read()
+        has_own_clocks = self.trial is not None and self.trial.new_clock is not None
+        if rules and (has_own_clocks or self.was_starved):
             rules.ignore_timing()
-        return rules and rules.read()
+        return rules
+
+    @property
+    def was_starved(self) -> bool:
+        """Whether the machine has paused a trial in real time for long enough to make correct threads look slow."""
+        return sum(end - begin for begin, end in self.seen.standstills) >= MAX_HARMLESS_PAUSES
 
     @property
     def uses_stand_in(self) -> bool:
@@ -189,7 +197,12 @@ def new_rule_check(settings: TrialSettings, journal: Journal) -> RuleCheck | Non
     if rules is None:
         return None
     return RuleCheck(
-        journal, rules, durable=settings.is_durable, virtual=settings.sim, reported=settings.reported_rules
+        journal,
+        rules,
+        durable=settings.is_durable,
+        virtual=settings.sim,
+        reported=settings.reported_rules,
+        is_dismissed=settings.dismisses,
     )
 
 

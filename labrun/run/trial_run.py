@@ -8,21 +8,24 @@ A caller that must reach the trial while it runs, such as pytest's item, uses th
 
 from __future__ import annotations
 
+import copy
 import pkgutil
 import warnings
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
-from contextlib import ExitStack
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
+from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
 from labrpc.harness.config import Config, Trial
 from labrpc.harness.observer import TrialObserver
 from labrun.labs.description import EntryPoint
+from labrun.record import is_harm
 from labrun.run.hiding import no_output
 from labrun.run.trial_result import Observations, RaceFound, TrialResult, new_rule_check
 from labrun.run.trial_settings import LabTest, TrialSettings
-from labrun.run.watchers.rule_check import RuleCheck
+from labrun.run.watchers.rule_check import HarmWatch, RuleCheck
 from labrun.solution.locate import Solution
 from labsim.scheduler.thread_exit import untraced
 from labwatch import Journal
@@ -38,15 +41,18 @@ def run_trial(settings: TrialSettings, test: LabTest | None = None, out: Out = l
     run = new_run(settings, out)
     caught: Sequence[warnings.WarningMessage] = ()
     try:
-        with ExitStack() as hiding:
-            if settings.is_hidden:
-                hiding.enter_context(no_output())
-                hiding.enter_context(untraced())  # a debugger has stopped at its breakpoints already
-                caught = hiding.enter_context(warnings.catch_warnings(record=True, action="always"))
+        with _hidden() if settings.is_hidden else nullcontext(()) as caught:
             run.run(test or LabTest())
     except Exception as e:
         return run.result(e, caught)
     return run.result(None, caught)
+
+
+@contextmanager
+def _hidden() -> Iterator[Sequence[warnings.WarningMessage]]:
+    """Hide a run, and yield its warnings. A debugger has stopped at its breakpoints already."""
+    with no_output(), untraced(), warnings.catch_warnings(record=True, action="always") as caught:
+        yield caught
 
 
 def new_run(settings: TrialSettings, out: Out = lambda line: None) -> TrialRun:
@@ -69,23 +75,54 @@ class TrialRun(ABC):
         self.journal: Journal | None = None
         self.rules: RuleCheck | None = None
         self.seen = Observations()
+        self._harm_watch: HarmWatch | None = None
         self.until_teardown = ExitStack()  # closed after the test's fixtures
 
     def run(self, test: LabTest) -> None:
         """Run the test. Raises what the test raises, and then RaceFound or PaperBroken."""
-        paper = self.settings.paper
         try:
             self.execute(test)
-        except Exception:
-            if self.rules and self.settings.rules_first:
-                self.rules.check(paper)
+        except Exception as e:
+            if self.settings.rules_first and not is_harm(e):
+                self._check_rules(test)
             raise
         if self.seen.races:
             raise RaceFound(f"data race on {self.seen.races[0].summary}")
-        if paper != "off":
+        if self.settings.paper != "off":
             self.rules = self.result().checked_rules
-            if self.rules:
-                self.rules.check(paper)
+            self._check_rules(test)
+
+    def _check_rules(self, test: LabTest) -> None:
+        if self.rules is None or self.settings.paper not in ("safety", "fail"):
+            return
+        if self.rules.suggests_harm:
+            self.rules.confirm(self._harm_watch.harm if self._harm_watch else self._harm_in_rerun(test))
+        self.rules.check(self.settings.paper)
+
+    def _harm_in_rerun(self, test: LabTest) -> str:
+        """Repeat the trial with a HarmWatch, and return its result. Its questions would have changed this run."""
+        s = self.settings
+        rerun = new_run(
+            replace(
+                s,
+                confirms_harm=True,
+                is_hidden=True,
+                window=None,
+                sim_check=False,
+                body=copy.copy(s.body),  # a body keeps the facts of its last run
+            )
+        )
+        with suppress(Exception), _hidden():
+            rerun.execute(test)
+        return rerun._harm_watch.harm if rerun._harm_watch else ""
+
+    def watch_for_harm(self, config: Config, journal: Journal | None, threading: ModuleType) -> None:
+        """Attach a HarmWatch to a rerun that needs one, or to a run in real time, which cannot be repeated."""
+        s = self.settings
+        is_needed = s.confirms_harm if s.sim else s.paper in ("safety", "fail")
+        if is_needed and journal is not None and (rules := s.tools.rules()):
+            self._harm_watch = rules.harm.watch(config, threading)
+            journal.calls.append(self._harm_watch.see_request)
 
     def result(self, error: BaseException | None = None, caught: Sequence[warnings.WarningMessage] = ()) -> TrialResult:
         """Return the result so far, given what `run` has raised and the warnings that it has caused."""

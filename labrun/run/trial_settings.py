@@ -21,13 +21,14 @@ from labrun.labs.description import Lab
 from labrun.labs.tools import Tools, tools_of
 from labrun.report.scoring import PaperRules
 from labrun.run.trial_id import hunt_of
+from labrun.solution.dismissals import dismissals_in
 from labrun.solution.solutions import Solutions
 
 if TYPE_CHECKING:
     from labrpc.harness.config import Config
     from labsim.modules.importer import Compiler
     from labsim.scheduler.core import Schedule
-    from labwatch.source import Source
+    from labwatch.source import Line, Source
 
 
 @dataclass(frozen=True)
@@ -81,7 +82,9 @@ class TrialSettings:
 
     paper: PaperRules = "off"  # which broken rules fail the trial; with "off", only a report checks them
     reported_rules: frozenset[str] = frozenset()  # see RuleCheck
-    rules_first: bool = False  # report a broken rule instead of the test's failure, which follows from it
+    honours_dismissals: bool = False  # see labrun.solution.dismissals
+    rules_first: bool = False  # report a broken rule instead of the test's failure, unless that failure is harm
+    confirms_harm: bool = False  # whether this rerun asks the servers about harm that their messages suggest
 
     # In a simulated world: in virtual time, or with isolated servers.
     schedule: Schedule = "random"
@@ -134,6 +137,14 @@ class TrialSettings:
         """Whether the servers must save their state in this trial's part."""
         part = self.lab.part(self.part) or PARTS.get(self.part)  # a course may use the name of another lab's part
         return part is not None and part.saves_state
+
+    def dismisses(self, kind: str, line: Line | None = None) -> bool:
+        """Whether a comment dismisses a rule, or a wrong step at a line."""
+        for dismissal in dismissals_in(self.solutions.modules()) if self.honours_dismissals else ():
+            is_at_line = line is None or (Path(line.file) == dismissal.file and line.number in dismissal.lines)
+            if dismissal.covers(kind) and is_at_line:
+                return True
+        return False
 
     def is_own(self, path: str) -> bool:
         """Whether a file belongs to the user's solution, and not to a reference solution below it."""

@@ -196,7 +196,7 @@ class VirtualTimeRun(WorldRun):
         journal = self._start_journal(world)
         calls = LockedCalls(s.solutions.reference_files)
         if self.journal is not None:
-            self.journal.calls = calls.examine
+            self.journal.calls.append(calls.examine)
         context = ExitStack()
         context.enter_context(replaced(sys, "excepthook", _warn_of_crash))
         context.enter_context(exit_refused(lambda: self.trial))  # also in repetitions and hunts
@@ -214,6 +214,7 @@ class VirtualTimeRun(WorldRun):
             if s.counts_lines:
                 self.stalls.watch()
             config: Config = trial.make_config(*args, **kwargs)
+            self.watch_for_harm(config, journal, world.import_module("threading"))
             if s.ends_floods and journal is not None:
                 journal.replies = FloodWatch(config, self.stalls, world.now, get_ident).see_reply
             world.scheduler.set_limit(min(trial.time_limit, s.ends_at + 0.1))  # a recorder stops at a later event

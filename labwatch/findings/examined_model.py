@@ -35,6 +35,14 @@ class Footprint(NamedTuple):
     fields: Sequence[Variable]  # the fields that this code's conditions have read; none without a recording
 
 
+class HarmHistory(NamedTuple):
+    """A table of the events that have led to harm."""
+
+    caption: str
+    rows: Sequence[Sequence[str]]
+    period: tuple[float, float]  # s
+
+
 class Scene(NamedTuple):
     """When and where a trial has failed, as far as that is known. A test may notice a wrong result much later."""
 
@@ -119,6 +127,14 @@ class ExaminedModel[CallType: Call, ServerType: ServerEvents](TrialModel[CallTyp
     def is_absent(self, server: int) -> bool:
         """Whether a server was cut off all through the wait that has failed the test."""
         return False
+
+    def harm_history(self) -> HarmHistory | None:
+        """Return the events that have led to a contradiction in the API's results, if a few rows can tell them."""
+        return None
+
+    def requirement_against(self, kind: str) -> str:
+        """Return the demand of the protocol that a kind of finding breaks, or ""."""
+        return ""
 
     def unchecked_steps(self) -> list[str]:
         """Lines that say which checks for wrong steps cannot run in this trial, and why."""

@@ -110,8 +110,8 @@ class Finding:
     certainty: Certainty = "suspected"
     preamble: tuple[str, ...] = ()  # phrases before the observation, such as "in the Raft"
     group: range | None = None  # its servers, if the trial has several groups
-    breaks_safety: bool = False  # of a broken rule: whether it is one of safety, and its proof rests on no guess
     has_effect: bool = False  # of a wrong step: whether the run went on in a way that lets it explain later trouble
+    refutation: str = ""  # of a wrong step: a fact of the run that contradicts its sentence, so it is not reported
     link: Link = Link.POSSIBLE  # NONE or PROVED, if its detector has seen whether it had an effect
     is_about_operation: bool = False  # whether its detector has begun at the failed operation, its handler or its entry
     needs_restart: bool = False  # whether it can do harm only after a restart

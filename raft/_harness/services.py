@@ -15,12 +15,15 @@ from typing import Any, cast
 import labgob
 from labrpc.harness.observer import TrialObserver
 from labrpc.harness.trial import LogLineKind
+from labrpc.harness.wording import short_repr
 from raft._harness.differences import around_index, describe_command
 from raft._harness.observed_raft import is_killed
 from raft._harness.received_values import read_message
 from raft.api import ApplyCh, ApplyMsg, Raft, SnapshotRaft
 
 __tracebackhide__ = True
+
+CONFLICT = "apply error: commit index="
 
 
 @dataclass
@@ -86,7 +89,7 @@ class Services:
         while (m := self._receive(i, incarnation, applyCh, rf)) is not None:
             self.pause(i, service.last_command + 1)
             if m.CommandValid and (error := self.checkLogs(i, service, m)):
-                self._fail(error, "")
+                self._fail(error, self._describe_conflict(error, i, m))
 
     def applierSnap(self, i: int, incarnation: int, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> None:
         """The applier of part 2D, which also makes snapshots, and installs those that the Raft delivers."""
@@ -115,7 +118,19 @@ class Services:
                     self._observer.made_snapshot(i, incarnation, m.CommandIndex, snapshot)
                     cast(SnapshotRaft, rf).Snapshot(m.CommandIndex, snapshot)
             if error:
-                self._fail(error, "")
+                self._fail(error, self._describe_conflict(error, i, m))
+
+    def _describe_conflict(self, error: str, i: int, m: ApplyMsg) -> str:
+        """Put an error about two commands at one index into plain words. Return "" for another error."""
+        if not error.startswith(CONFLICT):
+            return ""
+        for other, command in reversed(self.applied(m.CommandIndex).items()):  # the error names the last one
+            if not equal(command, m.Command):
+                return (
+                    f"server {other} applied {short_repr(command)} at index {m.CommandIndex}, and server {i} applied "
+                    f"{short_repr(m.Command)} there"
+                )
+        return ""
 
     def _is_snapshot_due(self, i: int, index: int, usual_interval: int) -> bool:
         if i in self.own_indices:
@@ -144,7 +159,7 @@ class Services:
                 if m.CommandIndex in log and not equal(log[m.CommandIndex], m.Command):
                     differing, other_log = j, dict(log)
                     error = (
-                        f"apply error: commit index={m.CommandIndex} server={i} {describe_command(m.Command)} != "
+                        f"{CONFLICT}{m.CommandIndex} server={i} {describe_command(m.Command)} != "
                         f"server={j} {describe_command(log[m.CommandIndex])}"
                     )
             if m.CommandIndex > 1 and m.CommandIndex - 1 not in service.log:

@@ -13,6 +13,7 @@ import os
 import subprocess
 import sys
 import tempfile
+from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -37,15 +38,17 @@ VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH", 
 
 def main() -> int:
     settings = json.loads(Path(__file__).with_name("policy.json").read_text())
-    policy = Policy.of(settings, dict.fromkeys(settings["points"], ""))  # only a hunt would need the tests' parts
-    scoring = policy.scoring
-    records = run(settings | {"trials": scoring.trials})
+    policy = Policy.of(settings, settings.get("test_parts") or dict.fromkeys(settings["points"], ""))
+    trials = {test: settings.get("test_trials", {}).get(test, policy.scoring.trials) for test in policy.points}
+    print(f"judged with Python {running_python()}", flush=True)
+    records = run_tests(settings, trials)
     rows = ["| test | points |", "| --- | --- |"]
     scores = {}
     absent = absent_tests(settings, records)
     available = {test: points for test, points in policy.points.items() if test not in absent}
     for test, points in available.items():
         of_test = [record for record in records if record.test == test]
+        scoring = replace(policy.scoring, trials=trials[test])
         score = policy.score(test, scoring.share(Counted.of(of_test)))
         scores[test] = score
         rows.append(f"| {test} | {score:g} of {points:g} |")
@@ -53,6 +56,10 @@ def main() -> int:
         warnings = [f"warning: {text}" for r in of_test if r.passed for text in (*r.warnings, *r.remarks)]
         print("\n".join([f"{test}: {score:g} of {points:g} points", passed, *warnings[:1], *repeat_lines(of_test), ""]))
     total = sum(scores.values())
+    for part, (scenario, cost) in failed_scenarios(settings, policy, scores).items():
+        total = round(total - cost, 2)
+        rows.append(f"| scenarios of part {part} | {-cost or 0:g} |")
+        print(f"A scenario of part {part} fails, which costs {cost:g} points: {scenario.message}\n{scenario.repeat}\n")
     most = sum(available.values())
     if absent:
         note = f"Not scored, because this repository lacks them: {', '.join(absent)}. Get them from the template."
@@ -62,7 +69,7 @@ def main() -> int:
     if "GITHUB_STEP_SUMMARY" in os.environ:  # GitHub shows it on the run's page
         with open(os.environ["GITHUB_STEP_SUMMARY"], "a") as summary:
             summary.write("\n".join([f"**{total:g} of {most:g} points**", "", *rows, ""]))
-    return 0 if available and scores == available else 1
+    return 0 if available and total == most else 1
 
 
 def files_of_tests(settings: dict[str, Any]) -> list[str]:
@@ -79,20 +86,57 @@ def absent_tests(settings: dict[str, Any], records: list[Record]) -> list[str]:
     return [test for test in settings["points"] if test not in have_run and test.encode() not in sources]
 
 
-def run(settings: dict[str, Any]) -> list[Record]:
+def run_tests(settings: dict[str, Any], trials: dict[str, int]) -> list[Record]:
     """Run the lab's tests, with each server in a process of its own, and return their records."""
-    print(f"judged with Python {running_python()}", flush=True)
     paper = "warn" if settings["paper"] == "safety" and lab_version().startswith("1.") else settings["paper"]
+    options = ["-n", "auto", "--isolate", f"--paper-rules={paper}"]
+    options.append(f"--timeout={0 if settings['mode'] != 'real' else settings['limit']}")
+    wanted = f"not ({' or '.join(settings['left_out'])})" if settings.get("left_out") else ""
+    records: list[Record] = []
+    done = 0  # trials of each test so far
+    for number in sorted(set(trials.values())):
+        tests = [test for test in trials if trials[test] >= number]
+        if done:  # -k also matches longer names, whose records are dropped below
+            wanted = " or ".join(test.partition("[")[0].rpartition("::")[2] for test in tests)
+        selection = [f"--trials={number - done}", f"--seed={settings['seed'] + done}", "-k", wanted]
+        records += [record for record in run_pytest(settings, *options, *selection) if record.test in tests]
+        done = number
+    return records
+
+
+def failed_scenarios(
+    settings: dict[str, Any], policy: Policy, scores: dict[str, float]
+) -> dict[str, tuple[Record, float]]:
+    """Run the written scenarios of each part that has earned points. Return a part's failure, with its cost."""
+    if not settings.get("harm_cost"):
+        return {}
+    if not hasattr(policy, "harm_cost"):
+        print("The scenarios are not scored, because this repository has an older lab. Get it from the template.\n")
+        return {}
+    from labrun.check.worker.exchange import Task, worker_arguments
+    from labrun.report.scoring import cost_of_hunt, is_charged
+    from labrun.run.trial_id import TrialKey, hunt_of
+
+    earned: dict[str, float] = {}  # by part
+    for test, score in scores.items():
+        earned[policy.parts[test]] = earned.get(policy.parts[test], 0) + score
+    failures = {}
+    for part in (part for part in earned if earned[part]):
+        with tempfile.TemporaryDirectory() as job:
+            Task([TrialKey(hunt_of(part), 0)], seeks_harm=True).write(Path(job))
+            records = run_pytest(settings, *worker_arguments(Path(job)), "--hunt=1x", f"--seed={settings['seed']}")
+        for record in records:
+            if record.story:
+                failures[part] = record, cost_of_hunt(earned[part], policy.harm_cost if is_charged(record) else 0)
+    return failures
+
+
+def run_pytest(settings: dict[str, Any], *options: str) -> list[Record]:
     with tempfile.TemporaryDirectory() as report:
-        command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-n", "auto", "-m", settings["parts"], "--isolate"]
+        command = [sys.executable, "-m", "pytest", "-q", "--tb=no", "-m", settings["parts"], f"--report={report}"]
         command += [f"--{settings['mode']}"] if settings["mode"] != "real" else []
-        command += [f"--paper-rules={paper}", f"--trials={settings['trials']}"]
-        command += [f"--seed={settings['seed']}", f"--report={report}"]
-        command += [f"--timeout={0 if settings['mode'] != 'real' else settings['limit']}"]
-        if settings.get("left_out"):
-            command += ["-k", f"not ({' or '.join(settings['left_out'])})"]
         environment = {name: os.environ[name] for name in VARIABLES if name in os.environ}
-        subprocess.run([*command, *files_of_tests(settings)], stdout=sys.stderr, env=environment)
+        subprocess.run([*command, *options, *files_of_tests(settings)], stdout=sys.stderr, env=environment)
         file = Path(report, RECORDS)
         return [from_line(line) for line in file.read_bytes().splitlines()] if file.exists() else []
 

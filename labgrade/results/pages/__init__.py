@@ -21,7 +21,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from labgrade.base.policy import MODES, Grading
+from labgrade.base.policy import MODES, Grading, describe_harm_cost
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
 from labgrade.results.agenda import Agenda
@@ -98,6 +98,8 @@ def _describe_scoring(g: Grade, grading: Grading) -> str:
             f". A test loses {100 * grading.warning_cost:g}% of these points if a trial passes with a warning, "
             'unless the warning says "costs no points"'
         )
+    if grading.harm_cost:
+        text += f". {describe_harm_cost(grading)}"
     return f"{text}."
 
 
@@ -129,7 +131,7 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
     scores = [g.final_score for g in of_students if g.final_score is not None]
     max_score = max(g.max_score for g in grades)
     lab = next((f"; lab {g.lab}" for g in grades if g.lab), "")
-    trials = f"{counted(grading.trials, 'trial')} of each test in {MODES[grading.mode]}"
+    trials = f"{grading.describe_trials(t.test for t in grades[0].tests)} of each test in {MODES[grading.mode]}"
     return render(
         "class.html",
         title=f"{grading.syllabus.title}, {grading.syllabus.in_words(t.part for t in grades[0].tests)}",

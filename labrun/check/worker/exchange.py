@@ -39,6 +39,7 @@ class Task:
     scenarios: tuple[SavedScenario, ...] = ()  # only for --check: a hunt runs these in place of a search
     # The same for written scenarios, by their names: the situations of the cases that have passed already.
     written: dict[str, list[str]] = field(default_factory=dict)
+    seeks_harm: bool = False  # only for grading: a hunt runs the written scenarios for `harm_cost`, and no walks
 
     def write(self, folder: Path) -> None:
         (folder / TASK).write_bytes(msgspec.json.encode(self))

@@ -104,8 +104,10 @@ class _WorkerPlugin:
         self._recorded = claims_of(config).answers = dict(self._task.recorded or {})
         s.reported_rules = self._task.reported_rules
         self.is_of_check = self._task.recorded is not None
+        s.honours_dismissals = self.is_of_check
         self.scenarios: Sequence[SavedScenario] = self._task.scenarios
         self.written: Mapping[str, Sequence[str]] = self._task.written
+        self.seeks_harm = self._task.seeks_harm
         config.stash[WORKER] = self
         solution = [s.solution.piece.option, self._task.called] if self._task.called else s.solutions.words()
         s.repeatable = [*solution, *self._task.settings]

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from labrun.labs.tools import Diagnostics, Tools
-from labrun.run.watchers.rule_check import RuleSet
+from labrun.run.watchers.rule_check import HarmRules, RuleSet
 
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan
@@ -18,11 +18,14 @@ if TYPE_CHECKING:
 class RaftTools(Tools):
     def rules(self) -> RuleSet:
         from labrun.labs.raft.rules import RULES, Monitor
+        from labrun.labs.raft.rules.rival_leaders import RivalLeaders
+        from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
 
         unscored = frozenset(kind for kind, rule in RULES.items() if not rule.can_cost_points)
         joint = frozenset(kind for kind, rule in RULES.items() if rule.is_joint)
         timed = frozenset(kind for kind, rule in RULES.items() if rule.is_about_time or "timer" in rule.variables)
-        return RuleSet(Monitor, unscored, joint, timed, mentioned=frozenset({"many heartbeats"}))
+        harm = HarmRules(fact=TWO_CLAIMS, sign=TWO_LEADERS, watch=RivalLeaders)
+        return RuleSet(Monitor, harm, unscored, joint, timed, mentioned=frozenset({"many heartbeats"}))
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.raft.diagnoses import DETECTORS, INSPECTIONS

@@ -18,7 +18,7 @@ import threading
 import time
 import traceback
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field
 from types import FrameType
 from typing import TYPE_CHECKING, NamedTuple, Self
@@ -35,6 +35,7 @@ PERIOD = 6  # pauses between two readings of the threads' CPU times
 # The share of a core from which a thread counts as computing. It is small, as other programs may use most of the
 # machine. Only Linux tells the time of each thread; elsewhere, each is charged with the time of the whole process.
 MIN_SHARE = 0.01 if sys.platform == "linux" else 0.25
+MIN_PRINTING_SHARE = 0.05  # of a core, from which a thread that is found printing does not just wait for its reader
 MIN_SAMPLES = 10  # that have found a thread in the same loop, and never waiting in between
 MIN_COMPUTING = 3  # of these samples that have found it computing; the others found it at a lock
 # Samples that have found a thread in Thread.start, and never waiting in between. More are needed, because beside a busy
@@ -167,18 +168,27 @@ class BusyLoopSampler:
         while True:
             suspects = usage.computing_threads()
             for _ in range(PERIOD):
+                idents = {*suspects, *self._streaks}
+                threads = [thread for thread in threading.enumerate() if thread.ident in idents]
+                began, used = time.monotonic(), list(map(_processor_time, threads))
                 if self.found or self._over.wait(INTERVAL):
                     return
-                self.sample(copy_frames([*suspects, *self._streaks], with_locals=False))
+                enough = MIN_PRINTING_SHARE * (time.monotonic() - began)
+                idle = {
+                    t.ident for t, before in zip(threads, used, strict=True) if _processor_time(t) < before + enough
+                }
+                self.sample(copy_frames(list(idents), with_locals=False), idle)
 
-    def sample(self, frames: dict[int, FrameType]) -> None:
-        """Count one sample of the innermost frames of some threads."""
+    def sample(self, frames: dict[int, FrameType], idle: Container[int | None] = ()) -> None:
+        """Count one sample of the innermost frames of some threads. The `idle` ones have hardly computed lately."""
         streaks, self._streaks = self._streaks, {}
         for thread, frame in frames.items():
             is_starting = _starts_thread(frame)
             text = linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0)
             if _waits(frame, text) and not is_starting:
                 continue
+            if thread in idle and _prints(frame):
+                continue  # it waits for the reader of its output, as on a starved machine
             loop = loop_of_thread(frame, self._owns)
             if loop is None or in_debugger(frame):
                 continue

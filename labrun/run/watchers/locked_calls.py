@@ -1,7 +1,7 @@
 """Find a Call that a solution makes while it holds a lock.
 
 calls = LockedCalls(solutions.reference_files)
-journal.calls = calls.examine
+journal.calls.append(calls.examine)
 calls.found    # the first such Call, or None
 """
 

@@ -3,14 +3,20 @@
 A RuleCheck follows the journal during the trial, or reads it afterwards. After the test has passed, `check` raises
 PaperBroken for a violation that the setting `paper` does not allow. The other findings are warnings, or explain a
 failure.
+
+Most rules read messages, and so can misjudge an unusual design. The default setting fails a trial only for *harm*: a
+contradiction in what the API has returned.
 """
 
 from __future__ import annotations
 
 import functools
 from collections.abc import Callable, Sequence
-from typing import NamedTuple
+from dataclasses import replace
+from types import ModuleType
+from typing import Any, NamedTuple, Protocol
 
+from labrpc import Request
 from labrpc.harness.wording import time_of
 from labrun.report.scoring import PaperRules
 from labrun.report.stored_finding import StoredFinding
@@ -26,15 +32,33 @@ class PaperBroken(Exception):
 
     cause = "paper"
 
-    def __init__(self, broken: Finding) -> None:
+    def __init__(self, broken: Finding, *, breaks_safety: bool = False) -> None:
         super().__init__(broken.observation)
         self.rule = broken.kind
+        self.breaks_safety = breaks_safety  # see labrun.record.is_harm
+
+
+class HarmWatch(Protocol):
+    """Calls the API of a trial's servers when their requests suggest harm."""
+
+    harm: str  # the contradiction in the answers, or ""
+
+    def see_request(self, request: Request, sender: int) -> None: ...
+
+
+class HarmRules(NamedTuple):
+    """The harm that a test's own checks can miss."""
+
+    fact: str  # the rule that finds it in the answers which the test has got
+    sign: str  # the rule that suggests it from the messages
+    watch: Callable[[Any, ModuleType], HarmWatch]  # confirms a sign. It takes a Config, and its module `threading`
 
 
 class RuleSet(NamedTuple):
     """The rules of a protocol."""
 
     make: Callable[..., Rules]  # takes `durable` and `virtual`
+    harm: HarmRules
     unscored: frozenset[str] = frozenset()  # the rules and warnings that never cost points
     joint: frozenset[str] = frozenset()  # the rules about several servers, and not about one server's own decision
     timed: frozenset[str] = frozenset()  # the rules that measure how long a server has waited
@@ -46,6 +70,7 @@ class RuleCheck:
 
     `durable` says whether servers must save their state.
     The rules that --check has `reported` already neither end the trial nor explain it, so they hide no other mistake.
+    A rule that the student has dismissed is left out, unless it is harm.
     """
 
     def __init__(
@@ -56,12 +81,16 @@ class RuleCheck:
         durable: bool,
         virtual: bool,
         reported: frozenset[str] = frozenset(),
+        is_dismissed: Callable[[str], bool] = lambda rule: False,
     ) -> None:
         make = functools.partial(rules.make, durable=durable, virtual=virtual)
         self._journal = journal
         self._rules = RulesOfGroups(journal, make)
+        self._harm_rules = rules.harm
+        self._confirmation = ""  # of the sign of harm
         self._unscored = rules.unscored
         self._reported = reported
+        self._is_dismissed = functools.cache(is_dismissed)
         self._timed = rules.timed
         self._mentioned = rules.mentioned
         self._ignores_timing = False
@@ -76,7 +105,7 @@ class RuleCheck:
         self._journal.stop_listening(self._rules.see)
 
     def ignore_timing(self) -> None:
-        """Leave out the findings that a server's clock may explain, because the test sets it forward."""
+        """Leave out the findings that time may explain, because the test sets a clock forward or the machine pauses."""
         self._ignores_timing = True
 
     def read(self) -> RuleCheck:
@@ -87,6 +116,10 @@ class RuleCheck:
         except Exception as e:
             self._journal.failures.append(e)
         return self
+
+    def now(self) -> float:
+        """Return the time of the trial (s). Unlike a test's own look at the clock, this lets no other thread run."""
+        return self._journal.now()
 
     def catch_up(self) -> None:
         """Pass the new events to the rules, and to the journal's other listeners."""
@@ -100,15 +133,25 @@ class RuleCheck:
 
     @property
     def findings(self) -> list[Finding]:
-        findings = [finding for finding in self.monitor.findings if finding.kind not in self._reported]
+        findings = [finding for finding in self._all_findings() if finding.kind not in self._reported]
         if self._ignores_timing:
             return [finding for finding in findings if finding.kind not in self._timed and finding.family is not HINT]
+        return findings
+
+    def _all_findings(self) -> list[Finding]:
+        """Return the findings with those that were reported already. A confirmed sign of harm states the fact."""
+        findings = []
+        for finding in self.monitor.findings:
+            if self._is_dismissed(finding.kind) and not self._is_harm(finding):
+                continue
+            is_confirmed = self._confirmation and finding.kind == self._harm_rules.sign
+            findings.append(replace(finding, observation=self._confirmation) if is_confirmed else finding)
         return findings
 
     @property
     def broken_reported(self) -> tuple[str, ...]:
         """The rules that the trial has broken, but that --check has reported already."""
-        proved = {finding.kind for finding in self.monitor.findings if finding.certainty == "proved"}
+        proved = {finding.kind for finding in self._all_findings() if finding.certainty == "proved"}
         return tuple(sorted(proved & self._reported))
 
     @property
@@ -140,8 +183,23 @@ class RuleCheck:
 
     @property
     def breaks_safety(self) -> bool:
-        """Whether the messages prove a violation of safety, even one that --check has reported already."""
-        return any(finding.breaks_safety for finding in self.monitor.findings)
+        """Whether the trial has done harm, even such that --check has reported already."""
+        return any(map(self._is_harm, self.monitor.findings))
+
+    @property
+    def suggests_harm(self) -> bool:
+        """Whether only the messages show harm so far."""
+        has_sign = any(finding.kind == self._harm_rules.sign for finding in self.monitor.findings)
+        return has_sign and not self.breaks_safety
+
+    def confirm(self, harm: str) -> None:
+        """Take the result of a HarmWatch."""
+        self._confirmation = harm
+
+    def _is_harm(self, finding: Finding) -> bool:
+        if finding.kind == self._harm_rules.sign:
+            return bool(self._confirmation)
+        return finding.kind == self._harm_rules.fact
 
     @property
     def unchecked(self) -> list[str]:
@@ -165,11 +223,13 @@ class RuleCheck:
         """Raise PaperBroken if the setting `paper` fails this trial. With "fail", an internal error is raised, too."""
         if paper not in ("safety", "fail"):
             return
-        failing = [broken for broken in self.failing if broken.breaks_safety or paper == "fail"]
         if self._journal.failures and paper == "fail":
             error = self._journal.failures[0]
             raise RuntimeError("internal error in the paper's rules; please report it") from error
-        if failing:
+        failing = self.failing
+        if harm := next(filter(self._is_harm, failing), None):
+            raise PaperBroken(harm, breaks_safety=True)
+        if failing and paper == "fail":
             raise PaperBroken(failing[0])
 
 

@@ -78,6 +78,7 @@ class Settings:
     has_only_scenarios: bool = False  # whether the command line names only files that --hunt has written
     of_pytest: tuple[str, ...] = ()  # see pytest_settings.given_settings
     reported_rules: frozenset[str] = frozenset()  # of --ignore-rules; in a job of --check, those that it has reported
+    honours_dismissals: bool = True  # not with --isolate, which runs a trial as the grader does; but in all of --check
 
     def for_trial(self, trial: TrialId) -> Settings:
         return replace(self, seeds=self.seeds.for_trial(trial)) if self.seeds.failed else self
@@ -276,6 +277,7 @@ def _read(config: pytest.Config) -> Settings:
         of_pytest=given_settings(config),
         check=check,
         reported_rules=_ignored_rules(config),
+        honours_dismissals=not isolate,
     )
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Literal, NamedTuple
 
 import pytest
@@ -13,6 +13,8 @@ from labrpc.harness.wording import counted
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.written import Written
 from labrun.labs import PARTS, lab_of_part
+from labrun.record import Record
+from labrun.report.mistakes import failure_in
 from labrun.run.trial_id import TrialId
 from labrun.session.terminal.terminal_details import NOT_RUN, Coverage, details_of
 
@@ -26,7 +28,7 @@ class ChecklistLine(NamedTuple):
     colour: str = ""  # as pytest's terminal writer names it
 
 
-@dataclass
+@dataclass(eq=False)
 class _Entry:
     """One item. `written` is None for walks."""
 
@@ -34,6 +36,7 @@ class _Entry:
     written: Written | None
     state: State | None = None  # until it has ended
     coverage: Coverage = field(default_factory=Coverage)
+    next_step: str = ""  # after a failure
 
 
 class Checklist:
@@ -60,10 +63,35 @@ class Checklist:
             entry.state = "not run" if NOT_RUN in str(report.longrepr) else "not reached"
         elif report.failed:
             entry.state = "FAILED"
-            self._is_void |= hasattr(report, "lab") and report.lab.cause in ("import", "unsupported")
+            if hasattr(report, "lab"):
+                self._add_failure(entry, report.lab)
         else:
             record = report.lab
             entry.state = "with a warning" if record.printed_findings or record.findings else "passed"
+
+    def _add_failure(self, entry: _Entry, record: Record) -> None:
+        """A scenario can fail for another reason than the rule in its name, which the solution may well obey."""
+        self._is_void |= record.cause in ("import", "unsupported")
+        proof = failure_in(record).proof
+        if record.cause == "died":
+            entry.next_step = "fix the exception"
+        elif proof and proof.source in ("step", "rule"):
+            entry.next_step = f'fix the mistake "{proof.name}"'
+            self._list_under_rule(entry, proof.name)
+        elif entry.written:
+            entry.next_step = entry.written.title
+
+    def _list_under_rule(self, entry: _Entry, rule: str) -> None:
+        """Move a written scenario to the subject of a rule that it has broken, unless it is about that rule itself."""
+        if entry.written is None or rule in entry.written.about:
+            return
+        of_part = [entries for key, entries in self._subjects.items() if key[0] == entry.trial.part]
+        own = next(entries for entries in of_part if entry in entries)
+        for entries in of_part:
+            if any(other.written and rule in other.written.about for other in entries):
+                own[own.index(entry)] = replace(entry, state="not reached")
+                entries.append(entry)
+                return
 
     @property
     def has_problem(self) -> bool:
@@ -96,9 +124,9 @@ class Checklist:
         """Yield sentences for the end of the output: what to do next, or what a pass has left out."""
         written = [entry for entry in self._entries.values() if entry.written and not self._is_void]
         passed = sum(entry.state in ("passed", "with a warning") for entry in written)
-        first = next((entry.written for entry in written if entry.state == "FAILED"), None)
+        first = next((entry for entry in written if entry.next_step), None)
         if first and len(written) > 1:
-            yield f"{passed} of {len(written)} scenarios pass. Next: {first.title}"
+            yield f"{passed} of {len(written)} scenarios pass. Next: {first.next_step}"
         if self.has_problem:
             return
         if missed := sum(entry.state == "not reached" for entry in written):

@@ -19,7 +19,7 @@ from labrun.session.command_line.collection import hunted_parts, wanted_labs
 from labrun.session.command_line.options import get_option
 from labrun.session.hunts.hunt_runner import HuntFailure, HuntRunner
 from labrun.session.hunts.user_hunts import WalksHunt, WrittenHunt
-from labrun.session.hunts.worker_hunts import CheckHunt, GradedHunt
+from labrun.session.hunts.worker_hunts import CheckHunt, GradedHunt, GradedScenarios
 from labrun.session.items import RUNNER, WORKER
 from labrun.session.items.identities import TRIAL
 from labrun.solution.locate import SolutionError
@@ -77,7 +77,9 @@ class HuntItem(pytest.Item):
 
     def _runner_class(self) -> type[HuntRunner]:
         if worker := self.config.stash.get(WORKER, None):
-            return CheckHunt if worker.is_of_check else GradedHunt
+            if worker.is_of_check:
+                return CheckHunt
+            return GradedScenarios if worker.seeks_harm else GradedHunt
         return WalksHunt if self.stash[TRIAL].is_walks else WrittenHunt
 
     def reportinfo(self) -> tuple[Path, int | None, str]:

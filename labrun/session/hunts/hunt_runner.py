@@ -74,6 +74,8 @@ class HuntFailure(Exception):
 class HuntRunner(ItemRunner):
     """Runs a hunt. After a failure, `result` is that of the scenario that failed."""
 
+    rules_first = True  # as in TrialSettings
+
     def __init__(self, item: pytest.Item) -> None:
         node = item.stash[TRIAL]
         s = get_settings(item.config).for_trial(node)
@@ -82,7 +84,15 @@ class HuntRunner(ItemRunner):
         targets = item.config.stash.setdefault(_TARGETS, {})
         if node.part not in targets:
             solutions = s.solutions.of(lab_of_part(node.part))
-            targets[node.part] = Target(solutions, node.part, s.schedule, s.race_share, set(s.reported_rules))
+            targets[node.part] = Target(
+                solutions,
+                node.part,
+                s.schedule,
+                s.race_share,
+                set(s.reported_rules),
+                honours_dismissals=s.honours_dismissals,
+                rules_first=self.rules_first,
+            )
         self.target = targets[node.part]
         self.hunt = Hunt(self.target, s.seeds.of(node.trial), amount, self._after_each_run)
         self.hunt.inspect = self.inspect_scenario if s.inspect else None
@@ -102,7 +112,7 @@ class HuntRunner(ItemRunner):
                 self.repeat_with_journal(hunt.last, Window())
             raise
         if hunt.found:
-            raise self._explain(hunt.found)
+            raise self.explain_failure(hunt.found)
         self.notes += hunt.notes
         if hunt.warned:
             self._show_warnings(hunt.warned.outcome)
@@ -175,7 +185,7 @@ class HuntRunner(ItemRunner):
 
     # --- explaining ---
 
-    def _explain(self, found: HuntFinding) -> HuntFailure:
+    def explain_failure(self, found: HuntFinding) -> HuntFailure:
         """Record and examine the failing scenario, as far as the hunt's time allows. Return the hunt's failure."""
         outcome = found.outcome
         if not self.hunt.has_time_to_explain(outcome):
@@ -254,11 +264,13 @@ class HuntRunner(ItemRunner):
         """Repeat a scenario with a full recording if it has a new symptom. The first scenario also shows the waits."""
         claims = claims_of(self.item.config)
         new = [symptom for symptom in (self.target.test, *outcome.symptoms) if claims.claim(self.item, symptom)]
-        if not new:
-            return
+        if new:
+            claims.answers.update(dict.fromkeys(new, EarlierExplanation(self.node.test)))
+            self.inspect_new(outcome)
+
+    def inspect_new(self, outcome: Outcome) -> None:
         if outcome.kind:
             self.keep_failure(outcome)
-        claims.answers.update(dict.fromkeys(new, EarlierExplanation(self.node.test)))
         earlier = self.explained.findings
         self.repeat_with_journal(outcome, Window())
         self.explained.inspect(self.result)
@@ -306,6 +318,7 @@ class HuntRunner(ItemRunner):
                 repeat=self.command(found.outcome),
                 situation=self.target.plan.situation_of(found.outcome.scenario),
                 failure_kind=kind_of(self.error),
+                breaks_safety=found.outcome.is_harm or record.breaks_safety,
             )
         if error is not None:
             return record

@@ -19,6 +19,7 @@ from labrun.check.result_store import StoredResult, StoredSolution, store_of
 from labrun.guards.debugger_calls import debugger_replaced
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Outcome
+from labrun.hunt.search import Hunt
 from labrun.report.stored_finding import StoredFinding, first_wrong_step
 from labrun.run.trial_run import new_run
 from labrun.run.trial_settings import LabTest, Window
@@ -57,6 +58,9 @@ class UserHunt(HuntRunner):
         try:
             super().run()
             has_failed = False
+        except pytest.skip.Exception:  # another item reports the failure
+            has_failed = False
+            raise
         except SolutionError, Unsupported:  # no scenario can run
             self._budget.work_after_failure = math.inf
             raise
@@ -196,6 +200,23 @@ class WrittenHunt(UserHunt):
         if not hunt.found:
             seconds = self._time_for_cases()
             hunt.try_written(self._written, lambda: not hunt.found and (not hunt.written or hunt.seconds < seconds))
+
+    def _after_each_run(self, hunt: Hunt) -> None:
+        if hunt.found and len(self.item.session.items) > 1:
+            self._give_way(hunt.found.first)
+        super()._after_each_run(hunt)
+
+    def _give_way(self, failure: Outcome) -> None:
+        """Leave a failure to the item of a scenario that shows it better, if this run has that item."""
+        better = self.hunt.better_failure(failure)
+        if better is None:
+            return
+        for item in self.item.session.items:
+            trial = item.stash.get(TRIAL, None)
+            if trial and (trial.part, trial.function) == (self.node.part, better.scenario.name):
+                reason = f'the rule "{failure.rule}" is broken, which {better.scenario.name} shows'
+                self.coverage = Coverage(missed=(reason,))
+                pytest.skip(f"not reached: {reason}")
 
     def _time_for_cases(self) -> float:
         sweeps = [written for written in self.target.plan.written.values() if written.learned]

@@ -1,4 +1,4 @@
-"""The hunts of the grader and of --check. Each is one item, which has a part's written scenarios and its walks."""
+"""The hunts of the grader and of --check. Each is one item, which has all scenarios of a part."""
 
 from __future__ import annotations
 
@@ -8,16 +8,25 @@ from labrpc.harness.wording import shown
 from labrun.check.result_store import SavedScenario
 from labrun.explain import explain
 from labrun.hunt.execute import Outcome
+from labrun.hunt.harm import is_off_topic
+from labrun.hunt.plan import hunts_of
 from labrun.hunt.scenario import Tried
-from labrun.hunt.search import Hunt
+from labrun.hunt.search import Hunt, HuntFinding
+from labrun.hunt.written import Written
+from labrun.labs import lab_of_part
+from labrun.record import COSTLY
 from labrun.report.stored_finding import warning_of
-from labrun.session.hunts.hunt_runner import HuntRunner, to_saved
+from labrun.run.trial_result import TrialResult
+from labrun.session.command_line.collection import hunted_parts
+from labrun.session.hunts.hunt_runner import HuntFailure, HuntRunner, to_saved
 from labrun.session.items import WORKER
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.trial_report import whole_message
 from labrun.session.items.unexplained import plain_failure
 
 __tracebackhide__ = True
+
+MAX_COSTLY_FAILURES = 3  # of scenarios, such as busy loops. The solution would spend as long in most others
 
 
 class GradedHunt(HuntRunner):
@@ -32,6 +41,47 @@ class GradedHunt(HuntRunner):
         return super().command(found.first if found else outcome)
 
 
+class GradedScenarios(HuntRunner):
+    """Runs a part's written scenarios until one fails in a way that costs points (labrun.report.scoring.is_charged).
+
+    Without such a failure, it reports the first other one. The scenarios of an earlier part count only there, if that
+    part is graded, too.
+    """
+
+    rules_first = False  # a broken rule must not hide an exception
+
+    def search(self) -> None:
+        hunt = self.hunt
+        first_failure = None
+        costly_failures = 0
+        for written in self._scenarios():
+            hunt.try_written(written, lambda: not hunt.found)
+            if hunt.found is None:
+                continue
+            failure = hunt.found.first
+            assert failure.kind is not None
+            cause, _ = failure.kind
+            if failure.is_harm or cause == "died":
+                return
+            first_failure, hunt.found = first_failure or hunt.found, None
+            costly_failures += cause in COSTLY
+            if costly_failures == MAX_COSTLY_FAILURES:
+                break
+        hunt.found, hunt.warned = first_failure, None
+
+    def _scenarios(self) -> list[Written]:
+        lab, part = lab_of_part(self.node.part), self.node.part
+        graded_parts = list(hunted_parts(self.item.config, lab))
+        earlier_plans = [hunts_of(lab)[earlier] for earlier in graded_parts[: graded_parts.index(part)]]
+        covered = {subject for plan in earlier_plans for subject in plan.subjects}
+        return [written for written in self.target.plan.written.values() if written.subject not in covered]
+
+    def explain_failure(self, found: HuntFinding) -> HuntFailure:
+        """The feedback has the message and a command, which explains the failure on the student's machine."""
+        self.result = TrialResult(self.settings_of(found.outcome))
+        return HuntFailure(found.outcome, (), "")
+
+
 class CheckHunt(HuntRunner):
     """A job of --check. It runs the stored or written scenarios of its task, or else its walks.
 
@@ -44,7 +94,7 @@ class CheckHunt(HuntRunner):
         self._has_kept_failure = True  # it keeps each failure that it inspects
         self._reported = set(self.settings.reported_rules)
         self._broken_in_item: set[str] = set()  # the reported rules that the running scenario has broken
-        self._has_item_failed = False
+        self._failures_of_item: list[Outcome] = []
 
     def search(self) -> None:
         hunt, worker = self.hunt, self._worker
@@ -76,8 +126,9 @@ class CheckHunt(HuntRunner):
 
     def _report(self, seed: int, *, is_reached: bool = True) -> None:
         """Say that the next stored scenario, written scenario or walk of the task has ended."""
-        self._worker.report_tried(Tried(seed, self._has_item_failed, is_reached, notes=self._notes()))
-        self._has_item_failed = False
+        failures, self._failures_of_item = self._failures_of_item, []
+        is_aside = bool(self._worker.written and failures) and all(is_off_topic(self.target, each) for each in failures)
+        self._worker.report_tried(Tried(seed, bool(failures), is_reached, notes=self._notes(), is_off_topic=is_aside))
 
     def _notes(self) -> tuple[str, ...]:
         return tuple(map(shown, [*self.hunt.unchecked, *self.hunt.notes, *self.explained.uninspected]))
@@ -85,10 +136,17 @@ class CheckHunt(HuntRunner):
     def inspect_scenario(self, outcome: Outcome) -> None:
         super().inspect_scenario(outcome)
         self._broken_in_item.update(outcome.reported_rules)
-        self._has_item_failed |= bool(outcome.kind or outcome.reported_rules)
-        if outcome.kind and outcome.kind[0] == "paper":
-            self._reported.add(outcome.kind[1])
-            self.target.reported_rules.add(outcome.kind[1])
+        if outcome.kind or outcome.reported_rules:
+            self._failures_of_item.append(outcome)
+        if outcome.rule:
+            self._reported.add(outcome.rule)
+            self.target.reported_rules.add(outcome.rule)
+
+    def inspect_new(self, outcome: Outcome) -> None:
+        """Report a mistake's harm first. The outcome's own report follows, in case that harm has another cause."""
+        if better := self.hunt.better_failure(outcome):
+            super().inspect_new(better)
+        super().inspect_new(outcome)
 
     def report_symptoms(self, outcome: Outcome) -> None:
         if self.error is not None:

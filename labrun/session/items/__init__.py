@@ -24,6 +24,7 @@ class WorkerConnection(Protocol):
     is_of_check: bool
     scenarios: Sequence[SavedScenario]  # that a hunt runs in place of a search
     written: Mapping[str, Sequence[str]]  # the same for written scenarios; see Task
+    seeks_harm: bool  # as in Task
 
     def report_scenario(self, record: Record, text: str, scenario: SavedScenario) -> None:
         """Report a scenario with a new symptom, while its hunt goes on. `text` is the whole message."""

@@ -12,7 +12,7 @@ from labrpc.harness.failures import kind_of
 from labrpc.harness.stacks.thread_report import describe_deadlock
 from labrpc.harness.wording import shown
 from labrun.explain.sanitizing import stored
-from labrun.record import Record, cause_of, message_of
+from labrun.record import Record, cause_of, is_harm, message_of
 from labrun.report.stored_finding import StoredFinding, first_wrong_step, likely_cause
 from labrun.run.busy_machine import TooBusy
 from labrun.run.trial_id import TrialId
@@ -73,7 +73,7 @@ class ItemRunner(ABC):
             message=message_of(error) if error is not None else "",
             failure_kind=kind_of(error),
             costly=failed and self.result.seen.busy_loop is not None,
-            breaks_safety=rules is not None and rules.breaks_safety,
+            breaks_safety=(error is not None and is_harm(error)) or bool(rules and rules.breaks_safety),
             unchecked=(*map(shown, rules.unchecked if rules else ()), *self.explained.uninspected),
             **(vars(figures) if figures else {}),
             repeat=repeat_command(self.item.config, self._settings_to_repeat(), self.node, cause),

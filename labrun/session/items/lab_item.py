@@ -108,6 +108,7 @@ class LabItem:
             isolate=settings.isolate,
             paper=settings.paper,
             reported_rules=settings.reported_rules,
+            honours_dismissals=settings.honours_dismissals,
             rules_first=self.node.is_scenario,
             schedule=settings.schedule,
             race_share=settings.race_share,

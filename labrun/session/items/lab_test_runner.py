@@ -182,7 +182,8 @@ class LabTestRunner(ItemRunner):
             if category == "SwallowedExitWarning" or getattr(warning.message, "kind", "") == "changed":
                 finding = warning_of(category, shown(str(warning.message)), "python", counts=False)
             elif category in RECORDED_WARNINGS:
-                finding = warning_of(category, shown(f"{category}: {warning.message}"), "python")
+                counts = not (category == LEAK and self.result.was_starved)  # the thread may have had no time to end
+                finding = warning_of(category, shown(f"{category}: {warning.message}"), "python", counts=counts)
             else:
                 continue
             self.warnings.append(replace(finding, lines=self._lines_of(warning)))

@@ -244,7 +244,7 @@ class TrialReport:
             "causes": record.causes,
             "title": split_message(record.message, record.message)[0],
             "excerpts": code_of(record.with_similar(None), PICTURE_WIDTH),
-            "cause_period": record.cause_period,
+            "cause_period": record.failure.period or record.cause_period,
             "repeat": record.repeat,
             "broken": [
                 {"rule": broken.rule, "message": broken.message, "t": broken.time, "events": broken.events}

@@ -491,6 +491,7 @@ class Terminal:
             reporter.write_line(self._wrapped("\n".join(first_warning(report.lab))), yellow=True)
 
     def _show_screen(self, reporter: pytest.TerminalReporter, title: str, screen: Screen, **colour: bool) -> None:
+        self._write_sections(reporter, list(screen.above))
         reporter.write_sep("=", title)
         for line in screen.message:
             reporter.write_line(line, bold=True, **colour)

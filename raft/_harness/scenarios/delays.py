@@ -76,6 +76,12 @@ class _Hold:
     ends_at: float | None = None  # s on the clock; later messages pass
     releases_at: float | None = None  # s on the clock
 
+    @property
+    def is_one_way_cut(self) -> bool:
+        """Whether it stops the requests of some servers, which can still answer the requests of others."""
+        stops_requests = not (self.is_reply or self.seconds)
+        return stops_requests and set(self.senders) != set(self.receivers)
+
     def applies_to(self, message: Message) -> bool:
         is_on_route = message.sender in self.senders and message.receiver in self.receivers
         if message.is_reply != self.is_reply or not is_on_route:
@@ -110,6 +116,7 @@ class Delays:
     """
 
     def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None], seed: str = "") -> None:
+        self.has_ended_with_one_way_cut = False
         self.snapshot_intervals: dict[int, int] = {}  # by server, from `snapshot_every`
         self.snapshot_indices: dict[int, Collection[int]] = {}  # by server, from `snapshot_at`
         self._net = net
@@ -305,6 +312,7 @@ class Delays:
         self._slow = frozenset()
         if self._net.detain is not None or self._service_holds or self._held:
             with self._mu:
+                self.has_ended_with_one_way_cut |= any(hold.is_one_way_cut for hold in self._holds)
                 self._holds.clear()
             self._end_holds(None, "", arrive=False)
 

@@ -58,6 +58,7 @@ class Duties:
 
     def __init__(self, group: RaftGroup, services: Services, one: Callable[[Any, int, bool], int]) -> None:
         self.warnings: dict[str, str] = {}
+        self.has_ended_with_one_way_cut = False  # whether a check has failed while it dropped the followers' requests
         self._group = group
         self._cluster = group._cluster
         self._services = services
@@ -187,8 +188,11 @@ class Duties:
                 yield _silence_of(server)
 
     def _lead(self, server: int, command: Any) -> bool:
+        self.has_ended_with_one_way_cut = True  # if the check fails
         with favouring(self._group, server) as network:
-            return self._watch(f"server {server} can lead", self._leading(network, command))
+            has_led = self._watch(f"server {server} can lead", self._leading(network, command))
+        self.has_ended_with_one_way_cut = False
+        return has_led
 
     def _leading(self, network: _Favouring, command: Any) -> Looks:
         server = network.server

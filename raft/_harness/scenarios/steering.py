@@ -33,6 +33,8 @@ __tracebackhide__ = True
 POLL = 0.01  # s between two looks at a state
 MAX_WAIT = 5.0  # s. The lab allows as long for an election, and a held message is lost after 7 s
 HANDLING_TIME = 0.005  # s in which a server reacts to a message
+MAX_VICTORY_TIME = 0.15  # s in which a candidate counts a vote, even if it does so only at its next tick
+MAX_RIVALS = 20  # elections in `elect_rival`
 MAX_QUICK_REPLIES = 2000  # in a scenario
 FAILED_ELECTIONS = (4, 8)  # after which `elect` lets its server catch up; a voter may ignore the first few
 REPLY_GAP = 0.005  # s between two further replies from one server to another
@@ -321,6 +323,23 @@ class RaftSteering(Steering):
     def commit(self, servers: Sequence[int], *commands: Any) -> None:
         """In lab 2, from part 2B on: submit commands to the first server, and wait until all have applied them."""
         self.wait_until_applied(servers, self.start(servers[0], *commands))
+
+    def elect_rival(self, server: int, others: Sequence[int]) -> None:
+        """In lab 2: if a server leads, cut it off, and let the others hold elections until they are in its term.
+
+        If it has won without a majority, a second server then leads that term.
+        """
+        if not self.happens(lambda: self.leads(server), MAX_VICTORY_TIME):
+            return
+        term = self.term(server)
+        self._delays.stop_holding()
+        self._delays.lose()
+        self._groups[0].partition([i for i in self._groups[0]._numbers if i not in others], list(others))
+        for _ in range(MAX_RIVALS):
+            leader, successor, *_ = self.wait_for_leader(others)
+            if self.term(leader) >= term:
+                return
+            self.elect(successor)
 
     def depose_by_reply(self, leader: int, follower: int, *, containing: str) -> None:
         """In lab 2: cut a leader off until it has a successor.

@@ -26,7 +26,7 @@ def Make(peers, me, persister, applyCh):
     return rf
 """
 """The reference Raft as an import, so that the solution's file has only the changed methods."""
-TWO_LEADERS = (
+PASSES_ON_A_HEARTBEAT = (
     PLAIN
     + """
 
@@ -41,7 +41,25 @@ def pass_on_once(rf, args, reply, handle=Raft.AppendEntries):
 Raft.AppendEntries = pass_on_once
 """
 )
-"""Passes the lab's own checks. Each follower passes its first heartbeat on, so two servers act as leader of one term."""
+"""Correct, but each follower passes its first heartbeat on. So the messages suggest two leaders of one term."""
+TWO_LEADERS = (
+    PLAIN
+    + """
+
+def lead_once(rf, args, reply, handle=Raft.AppendEntries):
+    handle(rf, args, reply)
+    with rf.mu:
+        has_led, rf.hasLed = getattr(rf, "hasLed", False), True
+        if not has_led and rf.me == (args.LeaderId + 1) % len(rf.peers):
+            rf.state = "leader"
+            rf.nextIndex, rf.matchIndex = [len(rf.log)] * len(rf.peers), [0] * len(rf.peers)
+            rf.broadcast()
+
+
+Raft.AppendEntries = lead_once
+"""
+)
+"""Passes the lab's own checks. After its first heartbeat, one follower leads the same term, and deposes the leader."""
 
 
 def changed(source: str, *edits: Mapping[str, str], methods: str = "", top: str = "") -> str:

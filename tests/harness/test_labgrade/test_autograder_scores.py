@@ -65,7 +65,7 @@ def on_github(grading, capsys, records=RECORDED):
     workflow_files.write_programs(Path(), "3.15")
     workflow_files.write_policy(Path(), "tests/", grading, TESTS)
     main = runpy.run_path(workflow_files.SCRIPT)["main"]
-    main.__globals__["run"] = lambda settings: records
+    main.__globals__["run_tests"] = lambda settings, trials: records
     main()
     return float(capsys.readouterr().out.splitlines()[-1].split()[0])
 

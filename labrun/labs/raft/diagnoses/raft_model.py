@@ -7,17 +7,19 @@ from collections.abc import Iterator
 from typing import cast
 
 from labrun.labs.raft.apply_channel import puts_in
+from labrun.labs.raft.diagnoses.harm_history import harm_history
 from labrun.labs.raft.diagnoses.recovery import has_recovered, is_forgotten
 from labrun.labs.raft.invariants import find_wrong_steps
 from labrun.labs.raft.invariants.confirmation import Reading
 from labrun.labs.raft.model.cluster import REACTION_TIME, RaftCall, RaftServer
 from labrun.labs.raft.model.history import History
 from labrun.labs.raft.places import Places
+from labrun.labs.raft.requirements import REQUIREMENTS
 from labrun.labs.raft.variables import Name, Variables, find_variables
 from labrun.labs.raft.variables.behaviour import observe
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import ExaminedModel
+from labwatch.findings.examined_model import ExaminedModel, HarmHistory
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import answer_to_harness
@@ -91,11 +93,18 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
             return False
         return known.was_cut_off(self.failed_at - WAIT, self.failed_at - REACTION_TIME)
 
+    def harm_history(self) -> HarmHistory | None:
+        return None if self.evidence.journal.dropped or not self.serves_the_test else harm_history(self)
+
+    def requirement_against(self, kind: str) -> str:
+        return REQUIREMENTS.get(kind, "")
+
     def unchecked_steps(self) -> list[str]:
         if self.reading is None or self.evidence.has_stalls:  # late messages can disagree with the right field
             return []
         has_broken_rule = any(finding.certainty == "proved" for finding in self.evidence.of_rules)
-        is_disturbed = self.reading.has_disagreeing_field and (has_broken_rule or self.wrong_steps)
+        wrong_steps = self.wrong_steps  # finding them also tells the reading what it has misread
+        is_disturbed = self.reading.has_disagreeing_field and (has_broken_rule or wrong_steps)
         return list(self.reading.unchecked(names_fields=not is_disturbed))
 
     def field(self, variable: str) -> Variable:

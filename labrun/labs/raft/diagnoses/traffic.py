@@ -85,7 +85,7 @@ def in_quick_succession(trial: RaftModel, all_calls: Iterable[RaftCall]) -> Iter
     allowed = MAX_SHORT_GAPS + MAX_RPCS_PER_COMMAND * len(trial.accepted)
     for (sender, receiver), calls in links.items():
         quick = sum(later.sent.time - earlier.sent.time < SHORT_GAP for earlier, later in itertools.pairwise(calls))
-        if quick > max(len(calls) / 2, allowed):
+        if quick > max(len(calls) / 2, allowed + _piled_up(trial, calls)):
             observation = (
                 f"server {sender} sent {quick} RPCs to server {receiver}, "
                 f"each within {1000 * SHORT_GAP:.0f} ms of the one before"
@@ -94,6 +94,15 @@ def in_quick_succession(trial: RaftModel, all_calls: Iterable[RaftCall]) -> Iter
             if finding.observation:
                 observation += f"; {finding.observation}"
             yield replace(finding, observation=observation)
+
+
+def _piled_up(trial: RaftModel, calls: Sequence[RaftCall]) -> float:
+    """Count the RPCs that timers may have made during the machine's standstills, and that have then left together."""
+    piled_up = 0.0
+    for begin, end in trial.evidence.standstills:
+        sent = sum(begin <= call.sent.time <= end + SHORT_GAP for call in calls)
+        piled_up += min(sent, (end - begin) / SHORT_GAP)
+    return piled_up
 
 
 def _describe(trial: RaftModel, calls: Sequence[RaftCall]) -> Finding:

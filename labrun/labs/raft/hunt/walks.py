@@ -10,6 +10,7 @@ All shares and lengths are guesses.
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -69,6 +70,13 @@ class RaftWalks(Walks):
         yield from (sleep(0.5), step("elect", 1), step("reconnect"), sleep(1))
         if self.has_crashes:
             yield step("restart", 0)
+
+    def endings(self, lines: Lines) -> Iterator[Lines]:
+        """A majority that lacks a committed entry replaces it. A restart first loses whatever is not saved."""
+        servers = next(n for n in set(SERVERS) if lines[0] == self.make_config(n))
+        crash = [step("crash", *range(servers))] if self.has_crashes else []
+        for majority in itertools.combinations(range(servers), servers // 2 + 1) if self.has_commands else ():
+            yield *crash, step("check_majority", *majority)
 
     def simpler(self, lines: Lines) -> Iterator[Lines]:
         if lines[0] != self.make_config(3):

@@ -5,6 +5,7 @@ A *transition* has the changes of one critical section. The manual calls one tha
     confirmation       trusts a field if it has a usual name (`named_fields`), and if the messages agree with it
                        (`agreement`, `log_indices`, `log_doubts`)
     instances          each incarnation of a server, with its messages and the history of these fields
+    refutation         checks the sentence of a wrong step against the messages and the results
     the other modules  an invariant is a function that yields the wrong steps of one Instance
 
 An invariant is silent if it needs a field that is not confirmed. It must never accuse a correct Raft, so it judges
@@ -30,6 +31,7 @@ from labrun.labs.raft.invariants import (
     new_entries,
     newer_terms,
     next_index,
+    refutation,
     requests,
     restarts,
     storage,
@@ -143,6 +145,9 @@ def _run_invariants(invariants: list[Invariant], reading: Reading) -> Iterator[F
     for invariant in invariants:
         for instance in reading.instances:
             for step in invariant.check(instance):
+                if fact := step.refutation or refutation.of_term_and_role(instance, step.events[0]):
+                    reading.misread.setdefault(step.kind, fact)
+                    continue
                 is_doubtful = invariant.is_about_time and bool(reading.state.stalls)
                 found.append((invariant, replace(step, certainty="suspected") if is_doubtful else step))
 

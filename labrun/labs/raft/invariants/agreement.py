@@ -191,12 +191,11 @@ def has_reached_commits(instance: RaftInstance, track: Track[Any]) -> Iterator[b
 
     A leader may send less than its commitIndex, such as the receiver's matchIndex.
     """
-    first_requests: dict[int, j.Sent] = {}  # by LeaderCommit
-    for call in instance.sent:
-        if call.commit > 0:
-            first_requests.setdefault(call.commit, call.sent)
-    for commit, request in first_requests.items():
-        yield commit <= max(track.until(request))
+    first_events: dict[int, j.Event] = {}
+    for commit, event in _shown_commits(instance):
+        first_events.setdefault(commit, event)
+    for commit, first in first_events.items():
+        yield commit <= max(track.until(first))
 
 
 def has_commits(instance: RaftInstance, track: Track[Any]) -> Iterator[Result]:
@@ -205,10 +204,22 @@ def has_commits(instance: RaftInstance, track: Track[Any]) -> Iterator[Result]:
     This tells commitIndex from a length or a counter, which reaches each LeaderCommit, too.
     """
     results: dict[int, Result] = {}  # by LeaderCommit
-    for call in instance.sent:
-        if call.commit > 0 and not results.get(call.commit):
-            results[call.commit] = _equals(track, call.sent, call.commit)
+    for commit, event in _shown_commits(instance):
+        if not results.get(commit):
+            results[commit] = _equals(track, event, commit)
     yield from results.values()
+
+
+def _shown_commits(instance: RaftInstance) -> list[tuple[int, j.OfServer]]:
+    """Return each LeaderCommit that an instance has sent, with its request.
+
+    Harm can end a scenario before any leader has sent one. Then the last entry on applyCh stands for it.
+    """
+    history = instance.history
+    if history.has_sent_a_commit:
+        return [(call.commit, call.sent) for call in instance.sent if call.commit > 0]
+    applied = history.servers[instance.me].applied_in(instance.owner.incarnation)
+    return [(put.index, put) for put in applied[-1:] if put.time < instance.end]
 
 
 # --- matchIndex ---

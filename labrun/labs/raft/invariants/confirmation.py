@@ -24,7 +24,7 @@ from labrun.labs.raft.variables.names import BEST_NAMES, USUAL_NAMES, Name, as_w
 from labwatch.findings.state_index import StateIndex
 from labwatch.findings.track import Track, by_key
 from labwatch.source.code import Variable
-from labwatch.state.values import Value, value_text
+from labwatch.state.values import Object, Opaque, Value, value_text
 
 OF_ELECTIONS: tuple[Name, ...] = ("term", "vote", "role")
 OF_LOGS: tuple[Name, ...] = ("log", "commit", "match")
@@ -72,6 +72,7 @@ class Reading:
         self.state = state
         self.history = history
         self.variables: Variables = dict.fromkeys(USUAL_NAMES, ())  # the chosen fields; all instances share this dict
+        self.misread: dict[str, str] = {}  # by the kind of a wrong step: the fact that has contradicted it
         self._assumed = assumed or {}
         self._fields = RecordedFields(state)
         self._disagreeing: dict[Name, Mismatch | None] = {}  # the variables whose candidates all clearly disagree
@@ -171,7 +172,7 @@ class Reading:
 
     def _compare_as_role(self, field: Variable) -> FieldMatch:
         """Learn a field's values for a candidate and for a leader, and compare the field with votes and GetState."""
-        tracks = self._tracks(field)
+        tracks = self._tracks(field, _to_role)
         roles = agreement.usual_roles(tracks)
         if roles is None:
             return FieldMatch(None, tracks)
@@ -201,6 +202,9 @@ class Reading:
         has_accepted_entries = any(call.entries and call.yes for call in self.history.calls_of("append"))
         if not has_accepted_entries:
             return FieldMatch(None, {})  # only the entries that a follower accepts show the indices
+        for call in self.history.calls_of("append"):
+            if call.field_for_entries:
+                return FieldMatch(None, {}, f"{call.field_for_entries} in your requests may carry further entries")
         tracks = log_tracks(self.instances, field, self._candidates["base"])
         if tracks is None:
             return FieldMatch(None, {})
@@ -356,6 +360,8 @@ class Reading:
                 f"{_not_checked(['log'])} after a snapshot, because the messages do not confirm where your log begins, "
                 "perhaps after another mistake; the lab expects no items before the snapshot's last index"
             )
+        for kind, fact in self.misread.items():
+            yield f'not checked: the wrong step "{kind}", because the lab has misread your fields: {fact}'
         for name, doubt in self._doubts.items():
             yield f"{_not_checked([name])}, because {doubt}"
 
@@ -388,6 +394,11 @@ def _not_checked(names: Sequence[Name]) -> str:
         return "not checked: the changes of all fields"
     best_names = [BEST_NAMES[name] for name in names]
     return f"not checked: the changes of {joined(best_names)}"
+
+
+def _to_role(value: Value) -> Value:
+    """If each role is an object of its own class, only the class counts. Its fields change while the role stays."""
+    return Opaque(value.cls) if isinstance(value, Object) else value
 
 
 def _to_indices(value: Value, numbering: Numbering) -> Value:

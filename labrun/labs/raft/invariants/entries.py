@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from labrpc.harness.wording import counted
+from labrun.labs.raft.invariants import refutation
 from labrun.labs.raft.invariants.instances import Log, RaftInstance
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import RaftCall
@@ -154,6 +155,7 @@ def _check_removed_entries(server: RaftInstance, edit: Edit[Log | None], old: Lo
         event=server.event_before(change),
         change=change,
         context=edit.changes,
+        refutation=refutation.of_no_conflict(server, index, entry_term, server.event_before(change)),
     )
 
 

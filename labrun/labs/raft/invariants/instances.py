@@ -207,6 +207,8 @@ class RaftInstance:
         for call in history.calls.values():
             if call.kind in ("append", "install") and not call.term:
                 return True  # `sent` and `handled` leave out a request without a term
+            if call.field_for_entries:
+                return True
         for call in self.sent:
             is_answered_append = call.kind == "append" and call.delivered
             if is_answered_append and (call.args.last is None or call.reply.success is None):
@@ -244,7 +246,7 @@ class RaftInstance:
     def may_have_asked_for_votes(self, term: int) -> bool:
         """Whether any incarnation of this server has sent a request in a term, other than the requests of a leader."""
         for call in self.history.calls.values():
-            is_own_in_term = call.sent.server == self.me and call.term == term
+            is_own_in_term = call.sent.server == self.me and call.term in (term, 0)  # 0 if the lab cannot read it
             if is_own_in_term and call.method.kind not in ("append", "install"):
                 return True
         return False

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from labrpc.harness.wording import time_of
+from labrun.labs.raft.invariants import refutation
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstance, commands_differ
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labwatch.findings.finding import Finding
@@ -32,6 +33,7 @@ def only_the_leader_creates_entries(server: RaftInstance) -> Iterator[Finding]:
     - Start may only reserve an index, and leave the entry to another thread.
     """
     for change, term, before, after, is_in_start in _creations(server):
+        refuted = ""
         if _has_led(server, term, change):
             if server.term.before(change) == term:
                 continue
@@ -42,6 +44,7 @@ def only_the_leader_creates_entries(server: RaftInstance) -> Iterator[Finding]:
             circumstance = f"it was already in term {server.term.before(change)}"
         else:
             circumstance = "it did not lead that term"
+            refuted = refutation.of_not_leading(server, term)
         now = server.event_after(change)
         yield wrong_step(
             "creates an entry without leading",
@@ -50,6 +53,7 @@ def only_the_leader_creates_entries(server: RaftInstance) -> Iterator[Finding]:
             event=server.event_before(change),
             change=change,
             context=[server.role.last_change(now), server.term.last_change(now)],
+            refutation=refuted,
         )
 
 

@@ -26,6 +26,7 @@ def wrong_step(
     lines: Sequence[Line] = (),
     certainty: Certainty = "proved",
     has_effect: bool = True,
+    refutation: str = "",
 ) -> Finding:
     """Return the finding of a wrong change, or of the lack of a change.
 
@@ -56,6 +57,7 @@ def wrong_step(
         family=WRONG_STEP,
         certainty=certainty,
         has_effect=has_effect,
+        refutation=refutation,
         events=[event],
         servers=servers,
         times=[culprit.time],

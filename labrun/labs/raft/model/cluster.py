@@ -90,6 +90,15 @@ class RaftCall(Call, kw_only=True):
         """The index of the last entry in AppendEntries, or PrevLogIndex if it has none."""
         return self.args.last or (self.previous or 0) + len(self.entries)
 
+    def term_of_entry(self, index: int) -> int | None:
+        """Return the term that AppendEntries gives for an index, or None if the request does not tell."""
+        if self.previous is None or index == self.previous:
+            return self.args.prevlogterm
+        entry = self.method.args.entry
+        if entry is None or not self.previous < index <= self.last:
+            return None
+        return entry.decode(self.entries[index - self.previous - 1]).term
+
     @property
     def acknowledged(self) -> int:
         """The last index that a success acknowledges: the request's, unless the reply says that less is saved."""
@@ -106,6 +115,16 @@ class RaftCall(Call, kw_only=True):
     def is_unreadable(self) -> bool:
         """Whether a request of a leader may bring entries or a snapshot in fields that the rules do not know."""
         return self.args.says_more or (self.args.last is None and self.args.lastincludedindex is None)
+
+    @property
+    def field_for_entries(self) -> str:
+        """The name of a further field that AppendEntries sets, and that can hold entries, such as compressed ones."""
+        if self.kind != "append" or not self.args.says_more:
+            return ""
+        for (name, _), value in zip(self.method.args.own, self.args.own, strict=True):
+            if value and isinstance(value, bytes | list | tuple | dict):
+                return name
+        return ""
 
     @property
     def reply_term(self) -> int:
@@ -160,6 +179,8 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
         self.term_sent: dict[int, int] = defaultdict(int)  # by server: the highest term in its requests
         self.leader_of: dict[tuple[int, int], Leader] = {}  # by term and server
         self.snapshot_of: dict[int, int] = defaultdict(int)  # by server: the last index that its snapshots may cover
+        self._marks_of_others: set[tuple[str, Any]] = set()  # see `_is_from_a_leader`
+        self._campaigns: set[tuple[int, int]] = set()  # each term and server with a request for a vote
         self._unknown_requests: dict[tuple[int, int], j.Sent] = {}  # by the sender's term and number: the first one
 
     def may_have_won(self, server: int, term: int, before: j.Event) -> bool:
@@ -189,8 +210,12 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
             return None
         method = self.vocabulary.method_of(e.request)
         kind, args = method.args.kind, method.args.read(e.request.args)
-        known_kind = "other" if kind == "vote" and args.candidateid != e.server - self.numbers.start else kind
         term = args.term if args.term and args.term > 0 else 0  # a field with other values has another meaning
+        if method.kind == "vote":
+            self._campaigns.add((term, e.server))
+        elif kind == "append" and args.says_more and not self._is_from_a_leader(e.server, term, method, args):
+            kind = "other"
+        known_kind = "other" if kind == "vote" and args.candidateid != e.server - self.numbers.start else kind
         call = RaftCall(e, method=method, kind=kind, known_kind=known_kind, args=args, term=term)
         if method.is_unknown:
             self.calls_other_methods = True
@@ -204,6 +229,21 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
             if term > self.term_sent[e.server]:
                 self.term_sent[e.server], call.opens_term = term, True
         return call
+
+    def _is_from_a_leader(self, server: int, term: int, method: Method, args: RaftMessage) -> bool:
+        """Whether an AppendEntries that sets further fields is meant as a leader's.
+
+        Some designs let any server send one with a flag, for example as a ping. The first sender that has not even
+        asked for votes in its term shows the flag.
+        """
+        further = dict(zip((name for name, _ in method.args.own), args.own, strict=True))
+        marks = {(name, further[name]) for name in method.args.set_in(args.own) if isinstance(further[name], int | str)}
+        has_unreadable_campaign = self.calls_other_methods or (0, server) in self._campaigns
+        if args.term == 0:  # no server leads yet, so even a number may be the flag
+            self._marks_of_others |= marks
+        elif term and (term, server) not in self._campaigns and not has_unreadable_campaign:
+            self._marks_of_others |= {(name, value) for name, value in marks if type(value) is not int}
+        return marks.isdisjoint(self._marks_of_others)
 
     def see_began(self, e: j.Began) -> RaftCall | None:
         if call := super().see_began(e):

@@ -106,6 +106,11 @@ class History(ClusterModel):
         return any(self.calls_of("other"))
 
     @functools.cached_property
+    def has_sent_a_commit(self) -> bool:
+        """Whether any request has a LeaderCommit above 0, or may have one in a field that the lab cannot read."""
+        return any(call.commit > 0 or call.args.leadercommit is None for call in self.calls_of("append"))
+
+    @functools.cached_property
     def has_unexplained_successes(self) -> bool:
         """Whether a field with an unknown meaning may limit what a success acknowledges."""
         return any(call.reply.unexplained for call in self.calls.values())

@@ -10,7 +10,10 @@
 `dispatcher` passes each event to the modules with rules: `elections`, `terms`, `logs`, `commitment`, `acknowledged`,
 `applying` and `storage`; with warnings: `timers`, `random_timeouts`, `refused_votes`, `catching_up` and `storage`;
 and with hints: `traffic`. They share a ClusterModel (labrun.labs.raft.model), and report to `findings`.
-`table` says which of them are about safety, and which can cost points.
+`table` says which of them can cost points.
+
+The rules read messages, so they hold only for the designs that the lab knows. A broken rule explains harm, but by
+default it fails no trial. `rival_leaders` turns the messages of two leaders into a fact.
 
 **Soundness.** The monitor must never report or warn of a correct Raft, however it is written and scheduled.
 Where this conflicts with finding more mistakes, the monitor finds fewer. In particular:

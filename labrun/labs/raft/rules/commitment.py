@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 
-from labrpc.harness.wording import time_of
+from labrpc.harness.wording import named_servers, time_of
 from labrun.labs.raft.model.cluster import ClusterModel, Leader, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
@@ -28,6 +28,8 @@ class Commitment:
         self._trusts_leader_commit: bool | None = None  # whether LeaderCommit counts as the lab does
         self._sends_whole_commit = False  # whether a LeaderCommit has been above min(commitIndex, matchIndex)
         self._last_led: dict[int, Leader] = {}  # by server: the last term that it has led since its start
+        self._last_applied: dict[int, int] = defaultdict(int)  # by server
+        self._anticipated: dict[tuple[Leader, int], j.Sent] = {}  # by LeaderCommit: see `_counts_the_receiver`
         # By server and incarnation: the highest index that it may know to be committed.
         self._committed: dict[int, dict[int, int]] = defaultdict(lambda: defaultdict(int))
 
@@ -38,7 +40,13 @@ class Commitment:
         self._last_led[leader.server] = leader
 
     def see_applied(self, e: j.Applied) -> None:
+        self._last_applied[e.server] = e.index
         leader = self._last_led.get(e.server)
+        # A LeaderCommit that counts its receiver holds only for that receiver. The leader must wait for the reply.
+        if leader and e.index > leader.may_commit and (request := self._anticipated.get((leader, e.index))):
+            has_been_deposed = max(self._cluster.first_seen) > leader.term
+            if not has_been_deposed:
+                self._check_uncounted_commit(leader, e.index, request)
         if leader is None or not leader.acknowledged:
             self.may_know(e, e.index)  # a Raft may save its commitIndex, and apply up to there after a restart
 
@@ -116,13 +124,13 @@ class Commitment:
                     )
                     self._logs.report("vote for an older log", message, call.sent, e)
 
-    def check_commit(self, leader: Leader, commit: int, e: j.Sent) -> None:
+    def check_commit(self, leader: Leader, commit: int, last: int, e: j.Sent) -> None:
         """5.4.2: "only log entries from the leader's current term are committed by counting replicas"; Figure 2,
         Leaders, rule 4.
 
         A leader also knows what was committed in earlier terms: from a LeaderCommit that reached it, from a snapshot,
         from fields that Figure 2 does not have, or from a saved commitIndex. Its first message may contain that index.
-        A leader that sends min(commitIndex, matchIndex) may send it later.
+        A leader that sends min(commitIndex, matchIndex) may send it later. `last` is the request's last index.
         """
         if self._trusts_leader_commit is None:
             self._trusts_leader_commit = commit == 0
@@ -137,6 +145,10 @@ class Commitment:
             self._findings.skip_logs(f"{COMMIT_RULES}, because LeaderCommit is beyond the end of every log; {ADVICE}")
             return
         self._sends_whole_commit |= commit > leader.acknowledged.get(e.to, 0)
+        has_applied_it = self._last_applied[e.server] >= commit
+        if not has_applied_it and self._counts_the_receiver(leader, commit, last, e.to):
+            self._anticipated.setdefault((leader, commit), e)
+            return
         if leader.first_commit is None:
             leader.first_commit = commit
         elif commit > leader.first_commit and commit > leader.may_commit:
@@ -144,6 +156,13 @@ class Commitment:
         self.may_know(e, commit)
         if leader.surely_committed and commit >= leader.first_entry:
             self.trusts_successes = True
+
+    def _counts_the_receiver(self, leader: Leader, commit: int, last: int, receiver: int) -> bool:
+        """Whether LeaderCommit is not true yet, but becomes true when the receiver accepts the request."""
+        if commit <= leader.may_commit or commit < leader.first_of_term:
+            return False
+        with_receiver = leader.acknowledged | {receiver: max(last, leader.acknowledged.get(receiver, 0))}
+        return commit <= _majority(with_receiver, self._cluster.n, leader.server)
 
     def _check_uncounted_commit(self, leader: Leader, commit: int, e: j.Sent) -> None:
         """Check a new LeaderCommit that the leader may not conclude from the replies in its term.
@@ -168,10 +187,10 @@ class Commitment:
             self._logs.report("commits an older term", message, counted, e)
             return
         of = f"an entry of term {entry_term}, " if entry_term is not None else ""
-        acknowledged = {peer: leader.acknowledged.get(peer, 0) for peer in self._cluster.numbers if peer != e.server}
+        holders = [peer for peer, index in sorted(leader.acknowledged.items()) if index >= commit and peer != e.server]
+        who = f"{'' if counted else 'only '}{named_servers(holders)}" if holders else "no follower"
         message = (
-            f"{said} sent {sent}, {of}when its followers had acknowledged {acknowledged} "
-            "(section 5.4.2; Figure 2, Leaders, rule 4)"
+            f"{said} sent {sent}, {of}when {who} had acknowledged that entry (section 5.4.2; Figure 2, Leaders, rule 4)"
         )
         if counted is None:
             self._logs.report("commits too early", message, entry.sent if entry else e, e)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
+from labrpc.harness.wording import joined
 from labrun.labs.raft.model.cluster import PAPER_KINDS, Leader, RaftCall
 from labrun.labs.raft.model.learning import LearningModel
 from labrun.labs.raft.model.message_fields import Fields, RaftMessage, Vocabulary
@@ -145,12 +146,17 @@ class Dispatcher:
         method, kind, term, args = call.method, call.known_kind, call.term, call.args
         if method not in self.methods.seen:
             self.methods.see(method)
+        if method.kind == "append" and kind == "other":
+            flags = joined(method.args.set_in(args.own))
+            self.findings.skip(f"{e.method_name} with {flags}, because servers that do not lead send it, too")
         if kind != call.kind and method.args.has("candidateid"):
             name = method.args.name
             self.findings.skip(f"votes, because CandidateId in {name} is not the candidate's index in peers")
         self._terms.see_call(term, e)
         if call.leader is not None or self.cluster.is_live(e):  # only a live instance leads
             self._timers.see_sent(kind, term, e)
+            if field := call.field_for_entries:
+                self._logs.see_hidden_entries(field, method.args)
             if call.leader is not None:
                 self._see_request_of_leader(method.args, args, call.leader, e)
             elif term and kind == "vote":
@@ -186,7 +192,7 @@ class Dispatcher:
         if args.last is None:
             return
         if args.leadercommit is not None and (is_new or (args.leadercommit and not self._commitment.trusts_successes)):
-            self._commitment.check_commit(leader, args.leadercommit, e)
+            self._commitment.check_commit(leader, args.leadercommit, args.last, e)
 
     def _see_began(self, e: j.Began) -> None:
         call = self.cluster.see_began(e)

@@ -9,6 +9,7 @@ from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
+from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
 from labwatch import journal as j
 
 
@@ -34,13 +35,13 @@ class Elections:
 
     def see_new_leader(self, term: int, e: j.Sent) -> None:
         """Check the first message of a leader."""
-        self._check_one_leader("two leaders", f"acted as leader of term {term}", term, e)
+        self._check_one_leader(TWO_LEADERS, f"acted as leader of term {term}", term, e)
         self._check_majority(f"acted as leader of term {term}", term, e)
         self._check_withdrawal(e.server, term)
 
     def see_claim(self, term: int, e: j.Said) -> None:
         """Check an answer of GetState that says that the server leads."""
-        self._check_one_leader("two leaders in GetState", f"said that they lead term {term}", term, e)
+        self._check_one_leader(TWO_CLAIMS, f"said that they lead term {term}", term, e)
         if (term, e.server) not in self._cluster.leader_of:
             self._check_majority(f"said in GetState that it leads term {term}", term, e)
 

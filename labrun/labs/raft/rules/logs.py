@@ -58,6 +58,11 @@ class Logs:
                     "index of the last entry"
                 )
 
+    def see_hidden_entries(self, field: str, fields: Fields) -> None:
+        """From now on, the rules cannot know which entries a follower has."""
+        self.trusts_indices = False
+        self._findings.skip_logs(f"{LOG_RULES}, because {field} in {fields.name} may carry further entries")
+
     def see_append(self, args: RaftMessage, fields: Fields, leader: Leader, e: j.Sent) -> None:
         if fields.own and (name := fields.offset(args, any(self._cluster.snapshot_of.values()))):
             self.trusts_indices = False
@@ -119,7 +124,7 @@ class Logs:
             self._compare_with_start(e.command, e.term, leader.log[e.index])
 
     def _compare_with_start(self, started: Any, term: int, entry: SentEntry) -> None:
-        same = started.matches(entry.command) if isinstance(started, j.Unread) else started == entry.command
+        same = _is_same(started, entry.command)
         if same is None or self.trusts_indices is False:
             return
         agrees = same and entry.term == term
@@ -175,11 +180,24 @@ class Logs:
             self.report("leader lacks a committed entry", message, first, e)
 
     def _differs(self, applied: j.Applied, entry: SentEntry) -> bool:
-        """Whether an entry is certainly not the applied one. A command with fields is identified by its term."""
-        if not isinstance(applied.command, j.Unread):
-            return bool(applied.command != entry.command)
-        terms = [term for term, sent in self.entries[applied.index].items() if applied.command.matches(sent.command)]
+        """Whether an entry is certainly not the applied one.
+
+        Its term identifies an entry. A Raft may put its own entries on applyCh with other commands than they have in
+        the log, such as a label for a no-op. The term of such an entry is unknown.
+        """
+        command, index = applied.command, applied.index
+        if _is_same(command, entry.command):
+            return False
+        terms = {term for term, sent in self.entries[index].items() if _is_same(command, sent.command)}
+        for (term, _), accepted in self.starts.items():  # a leader may apply an entry that it has never sent
+            if index in accepted and not isinstance(command, j.Unread) and accepted[index] == command:
+                terms.add(term)
         return bool(terms) and entry.term not in terms
+
+
+def _is_same(command: Any, sent: Any) -> bool | None:
+    """Compare a command from the journal with one in a message. Return None if that is impossible."""
+    return command.matches(sent) if isinstance(command, j.Unread) else bool(command == sent)
 
 
 def _have_fields(*commands: Any) -> bool:

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 
 from labrun.labs.raft.model.message_fields import Vocabulary
-from labrun.labs.raft.model.message_fields.conventions import NO_CONVENTIONS
 from labrun.labs.raft.model.recognition import recognise
 from labrun.labs.raft.rules.dispatcher import Dispatcher
-from labrun.labs.raft.rules.table import RULES
 from labwatch import journal as j
 from labwatch.findings.finding import HINT, Broken, Finding
 
@@ -26,8 +23,6 @@ class Monitor:
     The values in a trial can show the meaning of a method or field with an unknown name, and the solution's
     conventions. So the monitor keeps the events, as many as a journal does, and checks them again when it has learned
     something else.
-
-    Such an inferred meaning is likely, but not certain. So a violation of safety must also show without it.
     """
 
     def __init__(self, *, durable: bool, virtual: bool) -> None:
@@ -36,8 +31,6 @@ class Monitor:
         self.kinds = self._dispatcher.kinds  # the events that `see` needs
         self._events: list[j.Event] | None = []  # None after too many
         self._examined = 0  # the number of events from which the names were recognised
-        self._shown_without_inference: set[str] = set()  # rules of safety
-        self._examined_without_inference = 0  # events
 
     def see(self, events: Iterable[j.Event]) -> None:
         """Check the next events. The monitor needs all events of its kinds, in their order."""
@@ -51,7 +44,7 @@ class Monitor:
             self._events += stride
             self._adopt_conventions(self._events)
         if len(self._events) > j.RING or self._dispatcher.bytes > j.MAX_BYTES:
-            self._proved_safety_rules()  # while the events are there
+            self._checked()  # while the events are there
             self._events = None
 
     def _adopt_conventions(self, events: list[j.Event]) -> None:
@@ -73,29 +66,10 @@ class Monitor:
                 self._adopt_conventions(events)
         return self._dispatcher
 
-    def _proved_safety_rules(self) -> set[str]:
-        """Return the rules of safety that are broken, both with the inferred names and conventions and without them."""
-        dispatcher = self._checked()
-        broken = _broken_safety_rules(dispatcher)
-        vocabulary = dispatcher.methods.vocabulary
-        if not broken or (not vocabulary.recognised and vocabulary.conventions == NO_CONVENTIONS):
-            return broken
-        if self._events and len(self._events) > self._examined_without_inference:
-            literal = Dispatcher(Vocabulary(), **self._how)
-            literal.see(self._events)
-            self._shown_without_inference = _broken_safety_rules(literal)
-            self._examined_without_inference = len(self._events)
-        return broken & self._shown_without_inference
-
     @property
     def findings(self) -> list[Finding]:
         """The first finding of each kind and certainty, in the order in which they were found."""
-        of_safety = self._proved_safety_rules()
-        findings = []
-        for finding in self._checked().found:
-            breaks_safety = finding.certainty == "proved" and finding.kind in of_safety
-            findings.append(replace(finding, breaks_safety=True) if breaks_safety else finding)
-        return findings
+        return self._checked().found
 
     @property
     def broken(self) -> list[Broken]:
@@ -121,8 +95,3 @@ class Monitor:
     def leader(self) -> int | None:
         """The server that has acted as leader of the newest term, or None if no message showed that."""
         return self._checked().leader
-
-
-def _broken_safety_rules(dispatcher: Dispatcher) -> set[str]:
-    broken = {finding.kind for finding in dispatcher.found if finding.certainty == "proved"}
-    return {rule for rule in broken if RULES[rule].is_safety}

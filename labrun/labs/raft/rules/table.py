@@ -9,24 +9,24 @@ class Rule(NamedTuple):
     """A rule or a kind of warning."""
 
     variables: tuple[str, ...] = ()  # of the paper, the main one first; a report shows their changes
-    is_safety: bool = False  # whether a proved violation fails a trial by default
     can_cost_points: bool = True
     is_joint: bool = False  # whether several servers break it together, as an effect of one server's decision
     is_about_time: bool = False  # whether it expects a thread to act promptly; it then ends with a trial's first stall
     needs_restart: bool = False  # whether breaking it does harm only after a restart
 
 
+TWO_LEADERS = "two leaders"  # by their messages
+TWO_CLAIMS = "two leaders in GetState"  # the only rule that is harm itself, because it reads no message
+
 RULES: dict[str, Rule] = {
-    # Safety: the properties of Figure 3 that the tests do not check in full, and the majorities on which they rest.
-    "two leaders": Rule(("role", "term"), is_joint=True, is_safety=True),
-    "two leaders in GetState": Rule(("role", "term"), is_joint=True, is_safety=True),
-    "overwrites its log": Rule(("log", "role"), is_safety=True),
-    "two commands": Rule(("log",), is_joint=True, is_safety=True),
-    "leader lacks a committed entry": Rule(("role", "log", "commit"), is_joint=True, is_safety=True),
-    "leader without a majority": Rule(("role",), is_safety=True),
-    "commits too early": Rule(("commit", "match"), is_safety=True),
-    "applies too early": Rule(("commit", "applied"), is_safety=True),
-    # The other rules and warnings.
+    TWO_LEADERS: Rule(("role", "term"), is_joint=True),
+    TWO_CLAIMS: Rule(("role", "term"), is_joint=True),
+    "overwrites its log": Rule(("log", "role")),
+    "two commands": Rule(("log",), is_joint=True),
+    "leader lacks a committed entry": Rule(("role", "log", "commit"), is_joint=True),
+    "leader without a majority": Rule(("role",)),
+    "commits too early": Rule(("commit", "match")),
+    "applies too early": Rule(("commit", "applied")),
     "two votes": Rule(("vote",)),
     "vote not saved": Rule(("vote",), needs_restart=True),
     "vote for an older log": Rule(("vote", "log")),

@@ -168,6 +168,8 @@ class Terms:
     def see_end(self) -> None:
         advice = "return the current term, so that an old leader or candidate steps down (Figure 2, Results)"
         for kind, text in self._missing_terms.items():
+            if self._cluster.calls_other_methods:
+                break  # the servers may answer with requests of their own
             if not self._kinds_with_terms:
                 self._findings.hint("no term in replies", f"{text}, as all servers do in every reply; {advice}")
             elif kind not in self._kinds_with_terms:

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
+from labrun.labs.raft.requirements import MAJORITY_ELECTS, ONE_VOTE, REFUSES_OLD_TERMS, STEPS_DOWN, TERM_RISES
 from raft.config import Config
 
 ELECTIONS = Subject("2A", "elections")
@@ -35,14 +36,19 @@ def replaces_a_disconnected_leader(make_config: Callable[..., Config]) -> None:
         cfg.checkOneLeader()
 
 
-@ELECTIONS.scenario("Figure 2, Candidates")
+@ELECTIONS.scenario("Figure 2, Candidates", about=MAJORITY_ELECTS)
 def elects_no_leader_without_a_majority(make_config: Callable[..., Config]) -> None:
     """Two of four servers are alone for several elections."""
     with make_config(4) as cfg, cfg.scenario as scenario:
         leader, follower, *pair = scenario.wait_for_leader()
         term = scenario.term(leader)
         cfg.partition([leader, follower], pair)
-        scenario.wait_for_term(pair, term + 6)
+        scenario.wait_until(
+            "the two hold six elections",
+            lambda: any(map(scenario.leads, pair)) or min(map(scenario.term, pair)) >= term + 6,
+            17.5,
+        )
+        scenario.elect_rival(max(pair, key=scenario.leads), [leader, follower])
         scenario.heal()
         cfg.checkOneLeader()
 
@@ -80,20 +86,26 @@ def leads_again_after_stepping_down(make_config: Callable[..., Config]) -> None:
             )
 
 
-@TERMS.scenario("Figure 2, All Servers")
-def steps_down_for_a_newer_leader(make_config: Callable[..., Config]) -> None:
-    """A disconnected leader returns, and hears its successor."""
+@TERMS.scenario("Figure 2, All Servers", about=STEPS_DOWN, cases=[("a heartbeat",), ("a reply",)])
+def steps_down_for_a_newer_leader(make_config: Callable[..., Config], news: str) -> None:
+    """A disconnected leader returns, and learns from {news} that it has a successor."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         leader, *others = scenario.wait_for_leader()
         cfg.disconnect(leader)
-        scenario.wait_for_leader(others)
+        successor, _ = scenario.wait_for_leader(others)
+        if news == "a reply":
+            cfg.delays.drop_requests(others, [leader])
+        else:
+            cfg.delays.drop_requests([leader], others)
         cfg.connect(leader)
+        scenario.happens(lambda: scenario.term(leader) >= scenario.term(successor), 1)
+        cfg.delays.stop_holding()
         cfg.sleep(1)
         cfg.checkOneLeader()
         cfg.checkTerms()
 
 
-@TERMS.scenario("Figure 2, All Servers")
+@TERMS.scenario("Figure 2, All Servers", about=STEPS_DOWN)
 def adopts_a_newer_term_from_a_reply(make_config: Callable[..., Config]) -> None:
     """A candidate and a leader learn of a newer term only from replies."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -109,7 +121,7 @@ def adopts_a_newer_term_from_a_reply(make_config: Callable[..., Config]) -> None
         scenario.wait_for_term([leader], scenario.term(ahead))
 
 
-@TERMS.scenario("Figure 2, AppendEntries, step 1")
+@TERMS.scenario("Figure 2, AppendEntries, step 1", about=TERM_RISES + REFUSES_OLD_TERMS)
 def stays_leader_despite_an_old_heartbeat(make_config: Callable[..., Config]) -> None:
     """A heartbeat of the previous leader reaches its successor."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -123,7 +135,7 @@ def stays_leader_despite_an_old_heartbeat(make_config: Callable[..., Config]) ->
         cfg.GetState(leader)
 
 
-@VOTES.scenario("Figure 2, RequestVote")
+@VOTES.scenario("Figure 2, RequestVote", about=ONE_VOTE)
 def votes_once_in_a_term(make_config: Callable[..., Config]) -> None:
     """A candidate's request arrives after server 0 has won the same term."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -137,11 +149,12 @@ def votes_once_in_a_term(make_config: Callable[..., Config]) -> None:
         scenario.wait_for_term([rival], scenario.term(winner))
         scenario.wait_until_held([rival], [voter, winner], 2)
         scenario.deliver([rival])
+        scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
         cfg.checkOneLeader()
 
 
-@VOTES.scenario("Figure 2, RequestVote, step 1")
+@VOTES.scenario("Figure 2, RequestVote, step 1", about=TERM_RISES + REFUSES_OLD_TERMS)
 def refuses_a_candidate_of_an_older_term(make_config: Callable[..., Config]) -> None:
     """A candidate's request arrives when its receiver is in a newer term, in which it has not voted."""
     with make_config(5) as cfg, cfg.scenario as scenario:
@@ -162,20 +175,44 @@ def refuses_a_candidate_of_an_older_term(make_config: Callable[..., Config]) -> 
         scenario.deliver([candidate])
 
 
-@VOTES.scenario("assignment 2A, Late replies")
+@VOTES.scenario("assignment 2A, Late replies", about=MAJORITY_ELECTS)
 def ignores_votes_of_an_earlier_term(make_config: Callable[..., Config]) -> None:
     """A vote arrives when its candidate has started another election."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         voter, candidate, other = scenario.wait_for_leader()
-        term = scenario.term(voter)
-        cfg.disconnect(other)
-        cfg.delays.drop_requests([voter], [candidate])
+        cfg.delays.drop_requests([voter, other], [candidate])
+        cfg.delays.drop_requests([candidate], [other])
         cfg.delays.hold_replies([voter], [candidate], "RequestVote")
         scenario.wait_until_held([voter], [candidate])
         cfg.delays.drop_requests([candidate], [voter])
-        scenario.wait_for_term([candidate], term + 2)
+        leader, _ = scenario.wait_for_leader([voter, other])
+        scenario.wait_for_term([candidate], scenario.term(leader) + 1)
         scenario.deliver([voter])
-        scenario.wait_for_term([candidate], term + 3)
+        scenario.elect_rival(candidate, [voter, other])
+
+
+@VOTES.scenario("Figure 2, Candidates", about=MAJORITY_ELECTS)
+def counts_votes_anew_in_each_election(make_config: Callable[..., Config]) -> None:
+    """A candidate among five servers gets one vote in one election, and another vote in a later one."""
+    with make_config(5) as cfg, cfg.scenario as scenario:
+        leader, candidate, first_voter, second_voter, other = scenario.wait_for_leader()
+        majority = [leader, first_voter, other]
+        cfg.delays.drop_requests([*majority, second_voter], [candidate])
+        cfg.delays.drop_requests([candidate], [leader, second_voter, other])
+        scenario.wait_for_replies([first_voter], candidate)
+        cfg.delays.drop_requests([candidate], [first_voter])
+
+        leader, *_ = scenario.wait_for_leader([*majority, second_voter])
+        scenario.wait_until(
+            "the candidate is two terms ahead",
+            lambda: scenario.leads(candidate) or scenario.term(candidate) > scenario.term(leader) + 1,
+            10,
+        )
+        if not scenario.leads(candidate):
+            cfg.partition([candidate, second_voter], majority)
+            cfg.delays.delay_requests([candidate], [second_voter], 0.001)  # they are no longer dropped
+            scenario.wait_for_replies([second_voter], candidate)
+        scenario.elect_rival(candidate, majority)
 
 
 @TIMER.scenario("paper, section 5.2")

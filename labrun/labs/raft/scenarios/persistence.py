@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
+from labrun.labs.raft.requirements import ONE_VOTE, OWN_TERM_COMMITS, RESTORES, SAVES_ENTRIES, SAVES_VOTES, TERM_RISES
 from raft.config import Config
 
 SAVED_LOG = Subject("2C", "saving the log")
@@ -13,7 +14,7 @@ BACKTRACKING = Subject("2C", "backtracking")
 SUBJECTS = [SAVED_LOG, SAVED_VOTES, RESTARTS, OLDER_TERMS, BACKTRACKING]
 
 
-@SAVED_LOG.scenario("Figure 2, Persistent state")
+@SAVED_LOG.scenario("Figure 2, Persistent state", about=SAVES_ENTRIES + RESTORES)
 def restores_its_term_and_its_log(make_config: Callable[..., Config]) -> None:
     """All servers restart after a command is committed."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -22,7 +23,7 @@ def restores_its_term_and_its_log(make_config: Callable[..., Config]) -> None:
         cfg.one("banana", 3, True)
 
 
-@SAVED_LOG.scenario("assignment 2C, A change that is not saved")
+@SAVED_LOG.scenario("assignment 2C, A change that is not saved", about=SAVES_ENTRIES)
 def saves_a_command_in_start(make_config: Callable[..., Config]) -> None:
     """A leader commits a command with only one follower, and restarts at once."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -34,7 +35,7 @@ def saves_a_command_in_start(make_config: Callable[..., Config]) -> None:
         cfg.one("banana", 2, True)
 
 
-@SAVED_LOG.scenario("Figure 2, Persistent state")
+@SAVED_LOG.scenario("Figure 2, Persistent state", about=SAVES_ENTRIES)
 def saves_an_entry_that_replaces_another(make_config: Callable[..., Config]) -> None:
     """The servers that have committed an entry restart at once, and one has replaced a conflicting entry with it."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -74,7 +75,7 @@ def saves_an_append_in_one_step(make_config: Callable[..., Config]) -> None:
         cfg.one(5, 2, True)
 
 
-@SAVED_VOTES.scenario("Figure 2, Persistent state")
+@SAVED_VOTES.scenario("Figure 2, Persistent state", about=TERM_RISES + SAVES_VOTES)
 def saves_a_term_without_a_vote(make_config: Callable[..., Config]) -> None:
     """Two servers restart when they have learned a term without voting: one from a reply, and one from a heartbeat."""
     with make_config(5) as cfg, cfg.scenario as scenario:
@@ -89,7 +90,7 @@ def saves_a_term_without_a_vote(make_config: Callable[..., Config]) -> None:
         cfg.GetState(follower)
 
 
-@SAVED_VOTES.scenario("Figure 2, Persistent state")
+@SAVED_VOTES.scenario("Figure 2, Persistent state", about=ONE_VOTE + SAVES_VOTES + RESTORES)
 def remembers_its_vote_after_a_restart(make_config: Callable[..., Config]) -> None:
     """A leader and its voter restart, and then a rival's request of the same term arrives."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -104,40 +105,43 @@ def remembers_its_vote_after_a_restart(make_config: Callable[..., Config]) -> No
         scenario.wait_until_held([rival], [voter, winner], 2)
         scenario.restart(voter, winner)
         scenario.deliver([rival])
+        scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
         cfg.one(1, 3, True)
 
 
-@SAVED_VOTES.scenario("assignment 2C, A change that is not saved")
+@SAVED_VOTES.scenario("assignment 2C, A change that is not saved", about=ONE_VOTE + SAVES_VOTES)
 def saves_a_vote_in_a_known_term(make_config: Callable[..., Config]) -> None:
-    """A server learns a term from a candidate that it refuses, votes for another one, and restarts."""
+    """Two servers learn a term from a candidate that they refuse, vote for another one, and restart."""
     with make_config(5) as cfg, cfg.scenario as scenario:
-        voter, outdated, first, second, other = scenario.wait_for_leader()
-        candidates = [outdated, first, second]
-        cfg.delays.drop_requests([voter], [outdated])
-        cfg.delays.drop_requests([*candidates, other], [voter, *candidates, other])
-        cfg.delays.hold_requests(candidates, [voter])
-        scenario.start(voter, "apple")
-        scenario.wait_until_received([first, second], "apple")
-        cfg.delays.drop_requests([voter], candidates)
+        leader, outdated, first, second, follower = scenario.wait_for_leader()
+        voters, candidates = [leader, follower], [outdated, first, second]
+        cfg.delays.drop_requests([leader], [outdated])
+        cfg.delays.drop_requests([*candidates, follower], [*voters, *candidates])
+        cfg.delays.hold_requests(candidates, voters)
+        scenario.start(leader, "apple")
+        scenario.wait_until_received([first, second, follower], "apple")
+        cfg.delays.drop_requests([leader], candidates)
 
         asking: set[int] = set()
 
         def have_asked() -> bool:
             for candidate in candidates:
-                if candidate not in asking and cfg.delays.count_held([candidate], [voter]):
+                if candidate not in asking and cfg.delays.count_held([candidate], voters) > 1:
                     asking.add(candidate)
-                    cfg.delays.drop_requests([candidate], [voter])  # those of later terms
+                    cfg.delays.drop_requests([candidate], voters)  # those of later terms
             return len(asking) == len(candidates)
 
         scenario.wait_until("three candidates ask for a vote", have_asked)
         scenario.deliver([outdated])
         scenario.deliver([first])
-        scenario.restart(voter)
+        scenario.happens(lambda: scenario.leads(first), 0.05)
+        scenario.restart(*voters)
         scenario.deliver([second])
+        scenario.happens(lambda: scenario.leads(second), 0.05)
 
 
-@SAVED_VOTES.scenario("assignment 2C, Saving half of a change")
+@SAVED_VOTES.scenario("assignment 2C, Saving half of a change", about=ONE_VOTE)
 def saves_a_new_term_in_one_step(make_config: Callable[..., Config]) -> None:
     """A voter crashes at its first Save for a new term, and then a rival's request of the old term arrives."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -154,11 +158,12 @@ def saves_a_new_term_in_one_step(make_config: Callable[..., Config]) -> None:
         scenario.crash_after_save(voter)
         scenario.restart(voter)
         scenario.deliver([rival])
+        scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
         cfg.one(1, 3, True)
 
 
-@SAVED_VOTES.scenario("assignment 2C, Saving half of a change")
+@SAVED_VOTES.scenario("assignment 2C, Saving half of a change", about=ONE_VOTE)
 def saves_its_candidacy_in_one_step(make_config: Callable[..., Config]) -> None:
     """A voter crashes at its first Save as a candidate, and then a rival's request of the old term arrives."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -174,6 +179,7 @@ def saves_its_candidacy_in_one_step(make_config: Callable[..., Config]) -> None:
         scenario.crash_after_save(voter)
         scenario.restart(voter)
         scenario.deliver([rival])
+        scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
         cfg.one(1, 3, True)
 
@@ -205,7 +211,7 @@ def makes_progress_with_a_bare_majority(make_config: Callable[..., Config], newe
         cfg.one(5, 2, True)
 
 
-@OLDER_TERMS.scenario("paper, Figure 8")
+@OLDER_TERMS.scenario("paper, Figure 8", about=OWN_TERM_COMMITS)
 def commits_no_older_entry_by_counting(make_config: Callable[..., Config]) -> None:
     """A majority has an entry of an older term, and a later leader replaces it, as in Figure 8."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -225,7 +231,7 @@ def commits_no_older_entry_by_counting(make_config: Callable[..., Config]) -> No
         cfg.one("cherry", 2, True)
 
 
-@OLDER_TERMS.scenario("paper, Figure 8")
+@OLDER_TERMS.scenario("paper, Figure 8", about=OWN_TERM_COMMITS)
 def counts_replicas_only_of_its_own_entry(make_config: Callable[..., Config]) -> None:
     """A majority gets an entry of an older term, while the leader's own entry reaches no follower."""
     with make_config(3) as cfg, cfg.scenario as scenario:

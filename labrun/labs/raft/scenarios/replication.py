@@ -3,6 +3,16 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
+from labrun.labs.raft.requirements import (
+    APPLIES_ONCE,
+    CHECKS_THE_LOG,
+    FOLLOWS_THE_COMMIT,
+    KEEPS_ENTRIES,
+    MAJORITY_COMMITS,
+    OWN_TERM_COMMITS,
+    REFUSES_OLD_TERMS,
+    UP_TO_DATE_LOG,
+)
 from raft.config import Config
 
 REPLICATION = Subject("2B", "replication")
@@ -14,6 +24,19 @@ SLOW_SERVICES = Subject("2B", "slow services")
 SUBJECTS = [REPLICATION, REPAIRS, UP_TO_DATE, COMMITS, LATE_MESSAGES, SLOW_SERVICES]
 
 
+def followers_send_requests(make_config: Callable[..., Config]) -> bool:
+    """Nothing fails, so a follower has no reason for an election. Return whether its leader gets requests anyway."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        leader, *followers = scenario.wait_for_leader()
+        term = scenario.term(leader)
+        cfg.sleep(0.2)  # the requests of a rival candidate have arrived
+        answers = scenario.watch_replies([leader], followers)
+        if not scenario.happens(answers, 0.3):
+            scenario.start(leader, 1)  # a follower may acknowledge only entries
+        return scenario.happens(answers, 0.3) and cfg.GetState(leader) == (term, True)
+    return False
+
+
 @REPLICATION.scenario("paper, section 5.3")
 def applies_a_command_at_the_leader(make_config: Callable[..., Config]) -> None:
     """The leader gets one command, and nothing fails."""
@@ -22,7 +45,7 @@ def applies_a_command_at_the_leader(make_config: Callable[..., Config]) -> None:
         cfg.one("apple", 1, False)
 
 
-@REPLICATION.scenario("Figure 2, AppendEntries, step 5")
+@REPLICATION.scenario("Figure 2, AppendEntries, step 5", about=APPLIES_ONCE)
 def applies_commands_at_each_follower(make_config: Callable[..., Config]) -> None:
     """The leader gets three commands, one after another."""
     with make_config(3) as cfg:
@@ -105,7 +128,7 @@ def backs_up_for_a_follower_that_is_behind(make_config: Callable[..., Config]) -
         cfg.one(4, 3, True)
 
 
-@REPAIRS.scenario("Figure 2, AppendEntries, step 3")
+@REPAIRS.scenario("Figure 2, AppendEntries, step 3", about=CHECKS_THE_LOG)
 def replaces_conflicting_entries(make_config: Callable[..., Config]) -> None:
     """A deposed leader returns with entries that no other server has."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -119,7 +142,7 @@ def replaces_conflicting_entries(make_config: Callable[..., Config]) -> None:
         cfg.one(4, 3, True)
 
 
-@REPAIRS.scenario("assignment 2B, Heartbeats as a special case")
+@REPAIRS.scenario("assignment 2B, Heartbeats as a special case", about=CHECKS_THE_LOG + FOLLOWS_THE_COMMIT)
 def backs_up_after_a_refused_heartbeat(make_config: Callable[..., Config]) -> None:
     """A new leader gets no command, and only its heartbeats meet a conflicting log."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -135,7 +158,7 @@ def backs_up_after_a_refused_heartbeat(make_config: Callable[..., Config]) -> No
         cfg.duties.check_applied()
 
 
-@UP_TO_DATE.scenario("paper, section 5.4.1")
+@UP_TO_DATE.scenario("paper, section 5.4.1", about=UP_TO_DATE_LOG)
 def refuses_a_candidate_with_a_shorter_log(make_config: Callable[..., Config]) -> None:
     """A candidate lacks only the last committed entry."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -152,20 +175,23 @@ def refuses_a_candidate_with_a_shorter_log(make_config: Callable[..., Config]) -
         cfg.one(3, 2, True)
 
 
-@UP_TO_DATE.scenario("paper, section 5.4.1")
+@UP_TO_DATE.scenario("paper, section 5.4.1", about=UP_TO_DATE_LOG)
 def refuses_a_longer_but_older_log(make_config: Callable[..., Config]) -> None:
     """A candidate has the longer log, and its voter the newer one."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         candidate, *others = scenario.wait_for_leader()
         cfg.disconnect(candidate)
         scenario.start(candidate, 1, 2, 3)
-        voter, other = scenario.wait_for_leader(others)
-        scenario.commit([voter, other], 4)
-
-        cfg.disconnect(other)
-        cfg.delays.drop_requests([voter], [candidate])
+        leader, voter = scenario.wait_for_leader(others)
+        cfg.delays.drop_requests(others, [candidate])
         cfg.connect(candidate)
         scenario.wait_until("the old leader steps down", lambda: not scenario.leads(candidate))
+        cfg.disconnect(candidate)
+        scenario.happens(lambda: scenario.term(candidate) > scenario.term(leader) + 2)  # not with PreVote
+        scenario.commit([leader], 4)
+
+        cfg.disconnect(leader)  # the voter may not know that the entry is committed
+        cfg.connect(candidate)
         scenario.wait_for_replies([voter], candidate)
         cfg.delays.stop_holding()
         cfg.one(5, 2, True)
@@ -206,7 +232,7 @@ def times_out_despite_refused_candidates(make_config: Callable[..., Config]) -> 
         cfg.sleep(0.01)  # until its requests have left
 
 
-@COMMITS.scenario("assignment 2B, A log that grows during a Call", cases=[(3,), (4,)])
+@COMMITS.scenario("assignment 2B, A log that grows during a Call", about=MAJORITY_COMMITS, cases=[(3,), (4,)])
 def counts_only_the_entries_that_it_sent(make_config: Callable[..., Config], servers: int) -> None:
     """The leader's log grows during a Call, and the new entry reaches no majority of {servers} servers."""
     with make_config(servers) as cfg, cfg.scenario as scenario:
@@ -228,7 +254,7 @@ def counts_only_the_entries_that_it_sent(make_config: Callable[..., Config], ser
         cfg.one("cherry", servers - 1, True)
 
 
-@COMMITS.scenario("Figure 2, AppendEntries, step 5")
+@COMMITS.scenario("Figure 2, AppendEntries, step 5", about=FOLLOWS_THE_COMMIT)
 def commits_only_entries_that_match(make_config: Callable[..., Config]) -> None:
     """A deposed leader learns the commit index while its log continues with wrong entries."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -265,13 +291,13 @@ def commits_no_wrong_entry_after_a_long_log(make_config: Callable[..., Config]) 
         cfg.duties.check_applied()
 
 
-@COMMITS.scenario("paper, Figure 8")
+@COMMITS.scenario("paper, Figure 8", about=OWN_TERM_COMMITS)
 def replaces_uncommitted_entries_of_a_majority(make_config: Callable[..., Config]) -> None:
     """A leader brings entries of its earlier term to a majority, loses them, and is then offered a command."""
     with make_config(5) as cfg, cfg.scenario as scenario:
         first_leader, *others = scenario.wait_for_leader()
         cfg.disconnect(first_leader)
-        scenario.start(first_leader, 1, 2, 3, "apple")
+        scenario.start(first_leader, "apple", 2, 3, "pear")
         second_leader, *followers = scenario.wait_for_leader(others)
         cfg.disconnect(second_leader)
         scenario.start(second_leader, "banana")
@@ -279,7 +305,8 @@ def replaces_uncommitted_entries_of_a_majority(make_config: Callable[..., Config
         cfg.connect(first_leader)
         scenario.wait_until("the first leader steps down", lambda: not scenario.leads(first_leader))
         scenario.elect(first_leader)
-        scenario.wait_until_received(followers, "apple")
+        scenario.wait_until_received(followers, "pear")
+        scenario.happens(lambda: cfg.nCommitted(4)[0], 0.3)  # only a leader that counts their replicas commits them
         cfg.disconnect(first_leader)
         cfg.delays.drop_requests(followers, others)
         cfg.connect(second_leader)
@@ -290,7 +317,7 @@ def replaces_uncommitted_entries_of_a_majority(make_config: Callable[..., Config
         cfg.walk.submit(first_leader, 1)
 
 
-@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3")
+@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES)
 def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> None:
     """A heartbeat arrives after a newer entry is committed."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -309,7 +336,7 @@ def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> 
         cfg.one(3, 2, True)
 
 
-@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3")
+@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES)
 def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> None:
     """A request with one entry arrives after the next entry is committed."""
     with make_config(3) as cfg, cfg.scenario as scenario:
@@ -328,6 +355,24 @@ def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> No
         cfg.one("cherry", 2, True)
 
 
+@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 1", about=REFUSES_OLD_TERMS)
+def refuses_entries_of_an_older_term(make_config: Callable[..., Config]) -> None:
+    """A deposed leader's entry reaches a follower that has acknowledged another entry at this index."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        old_leader, *others = scenario.wait_for_leader()
+        cfg.delays.drop_requests([old_leader], others)
+        cfg.delays.drop_requests(others, [old_leader])
+        scenario.start(old_leader, "apple")
+        new_leader, follower = scenario.wait_for_leader(others)
+        scenario.commit([new_leader], "banana")
+        cfg.disconnect(new_leader)
+
+        cfg.delays.delay_requests([old_leader], [follower], 0.001)  # they are no longer dropped
+        scenario.wait_for_replies([follower], old_leader)
+        cfg.delays.stop_holding()
+        cfg.one("cherry", 2, True)
+
+
 @LATE_MESSAGES.scenario("Figure 2, All Servers")
 def steps_down_when_entries_are_refused(make_config: Callable[..., Config]) -> None:
     """A leader learns of a newer term only from the replies to its entries."""
@@ -339,9 +384,9 @@ def steps_down_when_entries_are_refused(make_config: Callable[..., Config]) -> N
         scenario.depose_by_reply(leader, follower, containing="apple")
 
 
-@LATE_MESSAGES.scenario("assignment 2A, Late replies")
-def ignores_a_success_of_an_earlier_term(make_config: Callable[..., Config]) -> None:
-    """A leader gets a success from its earlier term, for entries that it has replaced since."""
+@LATE_MESSAGES.scenario("assignment 2A, Late replies", about=MAJORITY_COMMITS, cases=[("after",), ("before",)])
+def ignores_a_success_of_an_earlier_term(make_config: Callable[..., Config], when: str) -> None:
+    """A leader's entries are replaced, and it leads again. A success for them arrives {when} that."""
     with make_config(5) as cfg, cfg.scenario as scenario:
         leader, slow, *others = scenario.wait_for_leader()
         cfg.partition([leader, slow], others)
@@ -349,6 +394,8 @@ def ignores_a_success_of_an_earlier_term(make_config: Callable[..., Config]) -> 
         scenario.start(leader, 1, "apple")
         scenario.wait_until_held([slow], [leader])
         cfg.delays.drop_replies([slow], [leader], containing="apple")
+        if when == "before":
+            scenario.deliver([slow])
         interim_leader, follower, last = scenario.wait_for_leader(others)
         cfg.partition([leader, slow, *others], [])
         scenario.commit([interim_leader, leader, slow, follower, last], 2)
@@ -357,8 +404,9 @@ def ignores_a_success_of_an_earlier_term(make_config: Callable[..., Config]) -> 
         cfg.delays.drop_requests([leader], [slow, interim_leader, last])
         scenario.start(leader, "banana")
         scenario.wait_until_received([follower], "banana")
-        scenario.wait_until_held([slow], [leader])
-        scenario.deliver([slow])
+        if when == "after":
+            scenario.wait_until_held([slow], [leader])
+            scenario.deliver([slow])
         scenario.wait_for_replies([follower], leader)
         cfg.disconnect(leader)
         cfg.disconnect(follower)

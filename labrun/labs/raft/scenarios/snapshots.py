@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
+from labrun.labs.raft.requirements import APPLIES_ONCE, KEEPS_ENTRIES, SNAPSHOT_HAS_ITS_TERM, UP_TO_DATE_LOG
 from raft.config import Config
 
 DISCARDING = Subject("2D", "discarding entries")
@@ -33,7 +34,7 @@ def resumes_from_its_saved_snapshot(make_config: Callable[..., Config]) -> None:
             cfg.one(command, 3, True)
 
 
-@DISCARDING.scenario("assignment 2D, The last discarded entry")
+@DISCARDING.scenario("assignment 2D, The last discarded entry", about=UP_TO_DATE_LOG + SNAPSHOT_HAS_ITS_TERM)
 def votes_by_the_last_discarded_entry(make_config: Callable[..., Config]) -> None:
     """A server restarts with only a snapshot, and a candidate lacks the snapshot's last entry."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -168,7 +169,7 @@ def passes_on_an_installed_snapshot(make_config: Callable[..., Config]) -> None:
         cfg.one(12, 5, True)
 
 
-@INSTALLING.scenario("Figure 13, step 6")
+@INSTALLING.scenario("Figure 13, step 6", about=KEEPS_ENTRIES)
 def keeps_the_entries_after_a_snapshot(make_config: Callable[..., Config]) -> None:
     """A snapshot reaches a follower that has acknowledged later entries."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -191,7 +192,7 @@ def keeps_the_entries_after_a_snapshot(make_config: Callable[..., Config]) -> No
         cfg.one("cherry", 2, True)
 
 
-@INSTALLING.scenario("Figure 2, State: commitIndex")
+@INSTALLING.scenario("Figure 2, State: commitIndex", about=APPLIES_ONCE)
 def never_lowers_its_commit_index(make_config: Callable[..., Config]) -> None:
     """A follower has applied entries. It then gets them again with an old LeaderCommit, and an older snapshot."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
@@ -255,7 +256,11 @@ def counts_only_the_snapshot_that_it_sent(make_config: Callable[..., Config]) ->
         cfg.one(21, 2, True)
 
 
-@INSTALLING.scenario("assignment 2D, The last discarded entry", cases=[(9, 9), (9, 0), (0, 9), (9, 5), (5, 10)])
+@INSTALLING.scenario(
+    "assignment 2D, The last discarded entry",
+    about=SNAPSHOT_HAS_ITS_TERM,
+    cases=[(9, 9), (9, 0), (0, 9), (9, 5), (5, 10)],
+)
 def repairs_a_conflict_next_to_a_snapshot(make_config: Callable[..., Config], own: int, others: int) -> None:
     """A deposed leader's wrong entries begin at 10. Its snapshot ends at {own}, and the next leader's at {others}."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:

@@ -3,13 +3,14 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import EACH_HELD_LINE, Subject
+from labrun.labs.raft.requirements import ONLY_LEADERS_CREATE
 from raft.config import Config
 
 OF_LEADERS = Subject("2B", "stalled leaders")
 OF_FOLLOWERS = Subject("2D", "stalled followers")
 
 
-@OF_LEADERS.scenario("paper, section 5.6", cases=EACH_HELD_LINE)
+@OF_LEADERS.scenario("paper, section 5.6", about=ONLY_LEADERS_CREATE, cases=EACH_HELD_LINE)
 def checks_its_role_again_after_a_stall(make_config: Callable[..., Config], line: str) -> None:
     """A leader's threads stall before {line}, while it becomes a follower."""
     with make_config(3) as cfg, cfg.scenario as scenario:

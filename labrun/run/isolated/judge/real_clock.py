@@ -3,7 +3,7 @@
 The world's clock follows real time: when no thread of the judge can run, `RealClock` waits for the next timer, and for
 messages of the processes. A process that does not read delays no other: the judge sends it the rest later.
 
-A failure proves nothing if the machine does not keep up, so the clock notes when it wakes late (`standstills`).
+A failure proves nothing if the machine does not keep up, so the clock notes when the judge is held up (`standstills`).
 """
 
 from __future__ import annotations
@@ -40,6 +40,7 @@ class RealClock(JudgeClock):
         self.standstills: list[tuple[float, float]] = []  # from when it was due until it woke, in s on this clock
         self._began = time.monotonic_ns() - scheduler.now()
         self._next_look = 0.0
+        self._work_began = self.now() / SECOND, time.process_time()  # after the last wait
 
     def start(self, load: wire.Load, server: Listener) -> _Connection:
         return _Connection(self, server, load)
@@ -47,6 +48,7 @@ class RealClock(JudgeClock):
     def begin_test(self) -> None:
         """All servers have been loaded. Forget the delays until now, which do not affect the test."""
         self.standstills.clear()
+        self._work_began = self.now() / SECOND, time.process_time()
 
     def now(self) -> int:
         return time.monotonic_ns() - self._began
@@ -64,14 +66,24 @@ class RealClock(JudgeClock):
         self._hear(0)
         self.until = self.now() + SECOND // 1000
 
+    def _note_slow_work(self) -> None:
+        """A starved judge always has work left, so it never sleeps, and stands still in the middle of its work."""
+        began, used = self._work_began
+        now = self.now() / SECOND
+        lost = now - began - (time.process_time() - used)
+        if lost > MIN_STANDSTILL:
+            self.standstills.append((now - lost, now))
+
     def _hear(self, pause: float) -> None:
         """Wait for what the processes send, or until `pause` s have passed."""
+        self._note_slow_work()
         due = self.now() / SECOND + pause
         unsent = [connection for connection in self.connections if connection.unsent]
         readable, writable, _ = select.select(self.connections, unsent, [], pause)
         woke = self.now() / SECOND
         if woke - due > MIN_STANDSTILL:
             self.standstills.append((due, woke))
+        self._work_began = woke, time.process_time()
         if not self.scheduler.ready:
             self.scheduler.advance(self.now())
         for connection in writable:

@@ -112,6 +112,7 @@ class IsolatedRun(WorldRun):
         self.judge = self._judge_class(world, self._clock, self._begin.load, self.settings.lab.harness, *trial)
         self.trial = self.judge.trial
         config: Config = self.judge.trial.make_config(*args, **kwargs)
+        self.watch_for_harm(config, self._observer, world.import_module("threading"))
         world.scheduler.set_limit(self.trial.time_limit)
         return config
 

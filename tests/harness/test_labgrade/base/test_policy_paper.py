@@ -176,7 +176,11 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
 @pytest.mark.parametrize(
     ("settings", "ending"),
     [
-        ({}, "a violation of safety fails its trial, and any other broken rule of the Raft paper costs no points"),
+        ({}, "and a broken rule of the Raft paper costs no points"),
+        (
+            {"harm_cost": 0.1},
+            "harm in a scenario costs 10% of its part's points, and a broken rule of the Raft paper costs no points",
+        ),
         ({"paper": "off", "warning_cost": 0.1, "hunt": 9}, "and a broken rule of the Raft paper costs no points"),
         ({"paper": "fail"}, "paper fails its trial"),
         ({"warning_cost": 0.1}, "paper costs 10% of its test's points"),
@@ -184,11 +188,11 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
     ],
 )
 def test_staff_is_told_the_trials_and_the_cost_of_a_broken_rule(settings, ending):
-    line = describe_strictness(Grading(trials=4, **settings))
+    line = describe_strictness(Grading(trials=4, **settings), [])
     assert line.startswith("each test has 4 trials, ")
     assert line.endswith(ending)
 
 
 def test_handout_tells_how_strict_its_policy_is(tmp_path, capsys):
     assert main(["handout", str(tmp_path / "lab"), "--policy", "lab2"]) == 0
-    assert "each test has 1 trial, a violation of safety fails its trial" in capsys.readouterr().out
+    assert "each test has 1 to 2 trials, harm in a scenario costs 10%" in capsys.readouterr().out

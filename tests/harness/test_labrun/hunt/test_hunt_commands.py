@@ -79,7 +79,7 @@ def test_failure_behind_an_ignored_rule(lab: Lab) -> None:
     shutil.copy(BROKEN / "forgets_vote.py", "my.py")
     command = "-k", "votes_once_in_a_term", "--raft=my.py", "--seed=1"
     first = failure_of(lab, *command)
-    record = failure_of(lab, *command, "--ignore-rules=two-leaders")
+    record = failure_of(lab, *command, "--ignore-rules=two-leaders,two-leaders-in-GetState")
     assert record["message"] != first["message"]
-    assert "--ignore-rules two-leaders" in record["repeat"]
+    assert "--ignore-rules two-leaders,two-leaders-in-GetState" in record["repeat"]
     assert_repeats_elsewhere(lab, record)

@@ -23,7 +23,7 @@ from labrun.solution.solutions import Solutions
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json
 from raft.config import Config
-from support.changes import INHERITED, TWO_LEADERS, changed
+from support.changes import INHERITED, PASSES_ON_A_HEARTBEAT, changed
 from support.paths import BROKEN
 from support.solutions import solutions
 from support.virtual_trials import run_failing, run_or_raise
@@ -329,7 +329,7 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
 @pytest.mark.release
 @pytest.mark.parametrize("how", [["--sim"], []], ids=["virtual", "real threads"])
 def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) -> None:
-    lab.solution(TWO_LEADERS)
+    lab.solution(PASSES_ON_A_HEARTBEAT)
     result = lab.run("-m2A", "-kInitial", "--raft=raft.py", "--paper-rules=warn", "--report=out", *how)
     result.assert_outcomes(passed=1)
     warning = "the paper forbids this: servers * and * both acted as leader of term *, at * (section 5.2, *"

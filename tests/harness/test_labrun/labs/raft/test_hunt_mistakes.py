@@ -83,7 +83,7 @@ MISTAKES = {  # the part, the source, the scenario that shows the mistake, and w
     "backs up into its snapshot": ("2D", reference("if index > self.lastIncludedIndex and self.term(index) ==", "if self.term(index) =="), "survives_a_conflict_in_discarded_entries", "IndexError"),
     "counts its newest snapshot": ("2D", reference(SENDS_SNAPSHOT, f"{SENDS_SNAPSHOT}; last = self.lastIncludedIndex"), "counts_only_the_snapshot_that_it_sent", "agreement"),
     "searches a term in the snapshot": ("2D", reference("reply.XIndex - 1 > self.lastIncludedIndex", "reply.XIndex > 1"), "repairs_a_conflict_next_to_a_snapshot", "IndexError"),
-    "sends the last discarded entry": ("2D", reference("[peer] <= self.lastIncludedIndex", "[peer] < self.lastIncludedIndex"), "votes_by_the_last_discarded_entry", "the command None"),
+    "sends the last discarded entry": ("2D", reference("[peer] <= self.lastIncludedIndex", "[peer] < self.lastIncludedIndex"), "votes_by_the_last_discarded_entry", "apply error"),
 }  # fmt: skip
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from conftest import Lab
-from support.changes import PLAIN, TWO_LEADERS, changed
+from support.changes import PASSES_ON_A_HEARTBEAT, PLAIN, TWO_LEADERS, changed
 from support.paths import BROKEN
 
 
@@ -28,10 +28,16 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None
     result.assert_outcomes(failed=1)
     assert (trial["cause"], "two votes" in trial["broken_rules"]) == ("paper", True)
     assert not any("the paper forbids this" in warning for warning in trial["warnings"])
-    assert "voted for" in trial["message"]
-    assert trial["message"].endswith("RequestVote, rule 2)")
+    assert "both said that they lead term" in trial["message"]  # the harm comes first
+    assert "voted for" in trial["broken"][0]
     result.stdout.fnmatch_lines(
-        ["*likely causes*", "server *", "*forgets_vote.py:* in RequestVote*", "pytest -m 2A *--paper --seed 2"]
+        [
+            "the rule that prevents this: a server votes once*",
+            "*likely causes*",
+            "server *",
+            "*forgets_vote.py:* in RequestVote*",
+            "pytest -m 2A *--paper --seed 2",
+        ]
     )
     result.stdout.no_fnmatch_line("the paper forbids this: *")  # the broken rule is an effect of that step
 
@@ -58,7 +64,25 @@ def test_two_leaders_fail_a_trial_in_every_mode(lab: Lab, how: str) -> None:
     lab.solution(TWO_LEADERS)
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how.split())
     result.assert_outcomes(failed=1)
-    result.stdout.fnmatch_lines(["*own checks have passed*", "*Election Safety*"])
+    result.stdout.fnmatch_lines(["*own checks have passed*", "*both said that they lead term*"])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("how", ["--sim", "", "--isolate", "--sim --isolate"])
+def test_messages_of_two_leaders_are_only_a_warning_if_get_state_denies_them(lab: Lab, how: str) -> None:
+    lab.solution(PASSES_ON_A_HEARTBEAT)
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how.split())
+    result.assert_outcomes(passed=1)
+    result.stdout.fnmatch_lines(["  warning: the paper forbids this: servers * both acted as leader*"])
+
+
+def test_asking_for_two_leaders_leaves_the_run_as_it_is(lab: Lab) -> None:
+    lab.solution(TWO_LEADERS)
+    figures = set()
+    for rules in ("off", "safety"):
+        result = lab.run("-m2A", "-kInitial", "--raft=raft.py", "--sim", "--seed=1", "--paper-rules", rules)
+        figures.add(next(line for line in result.outlines if "... Passed" in line))
+    assert len(figures) == 1
 
 
 @pytest.mark.parametrize("rules", ["warn", "off"])
@@ -72,7 +96,7 @@ def test_failure_of_gos_check_keeps_its_message(lab: Lab) -> None:
         "-m2A", "-kReElection", "--raft", BROKEN / "half_the_votes_are_enough.py", "--sim", "--seed=1", "--report=out"
     )
     (trial,) = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
-    assert (trial["cause"], trial["breaks_safety"]) == ("lab", True)
+    assert (trial["cause"], trial["broken_rules"][0]) == ("lab", "leader without a majority")
     assert trial["message"].startswith("expected no leader")
 
 

@@ -43,9 +43,11 @@ def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_pat
     assert not any("your field log" in symptom for symptom in symptoms)
 
 
-@pytest.mark.parametrize("scenario", ["keeps_entries_after_a_late_request", "ignores_a_success_of_an_earlier_term"])
+@pytest.mark.parametrize(
+    "scenario", [["keeps_entries_after_a_late_request"], ["ignores_a_success_of_an_earlier_term", "after"]], ids=str
+)
 def test_placeholders_in_heartbeats_do_not_make_a_length_look_like_an_index(scenario, tmp_path):
-    symptoms = symptoms_of(tmp_path, named(["heartbeat-placeholder", "matched-is-a-length"]), scenario)
+    symptoms = symptoms_of(tmp_path, named(["heartbeat-placeholder", "matched-is-a-length"]), *scenario)
     assert [symptom for symptom in symptoms if not symptom.startswith("not checked")] == []
 
 

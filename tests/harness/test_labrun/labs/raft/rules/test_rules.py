@@ -636,7 +636,7 @@ def test_commit_without_a_majority_breaks_a_rule(led_trial: FakeTrial) -> None:
     led_trial.append(0, 2, 1, commit=1)
     assert led_trial.rules == ["commits too early"]
     assert "server 0, leader of term 1, sent LeaderCommit 1" in led_trial.broken[0]
-    assert "when its followers had acknowledged {1: 0, 2: 0} (section 5.4.2" in led_trial.broken[0]
+    assert "when no follower had acknowledged that entry (section 5.4.2" in led_trial.broken[0]
 
 
 @pytest.mark.parametrize("isolated", [False, True], ids=["", "isolated"])

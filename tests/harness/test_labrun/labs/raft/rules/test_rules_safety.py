@@ -1,20 +1,16 @@
-"""Tests of which broken rules count as a proved violation of safety."""
+"""Tests of which broken rules are harm, and of designs whose messages only look unsafe."""
+
+from contextlib import nullcontext
+from dataclasses import dataclass
 
 import pytest
 
-from labrun.labs.raft.rules import RULES, Monitor
-from raft.raft import RequestVoteArgs, RequestVoteReply
+from labrun.labs.raft.tools import RaftTools
+from labrun.run.watchers.rule_check import PaperBroken, RuleCheck
+from raft.raft import AppendEntriesArgs, RequestVoteArgs, RequestVoteReply
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
-from support.observed_trial import observe_trial
-from support.paths import BROKEN
-from support.renamed_messages import Naming
 
 pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
-
-
-def violations(monitor):
-    """Return whether each broken rule is a violation of safety."""
-    return {finding.kind: finding.breaks_safety for finding in monitor.findings if finding.certainty == "proved"}
 
 
 @pytest.fixture
@@ -82,46 +78,73 @@ UNSAFE = {
 }
 
 
-@pytest.mark.parametrize("rule", [name for name, rule in RULES.items() if rule.is_safety])
-def test_rule_of_safety_is_proved(trial, rule):
+@pytest.mark.parametrize("rule", UNSAFE)
+def test_only_the_answers_of_get_state_fail_a_trial_by_default(trial, rule):
     UNSAFE[rule](trial)
-    assert violations(trial.monitor) == {rule: True}
+    rules = RuleCheck(trial.journal, RaftTools().rules(), durable=True, virtual=True).read()
+    assert [broken.kind for broken in rules.broken] == [rule]
+    assert rules.suggests_harm == (rule == "two leaders")
+    with pytest.raises(PaperBroken) if rule == "two leaders in GetState" else nullcontext():
+        rules.check("safety")
+    with pytest.raises(PaperBroken):
+        rules.check("fail")
 
 
-def test_second_vote_alone_is_no_violation_of_safety(trial):
-    trial.vote(2, 1, 1)
-    assert violations(trial.monitor) == {"two votes": False}
+def test_dismissal_hides_a_rule_but_no_harm(trial):
+    two_leaders(trial)
+    rules = RuleCheck(trial.journal, RaftTools().rules(), durable=True, virtual=True, is_dismissed=lambda rule: True)
+    rules.read().check("fail")
+    rules.confirm("both said so")
+    with pytest.raises(PaperBroken, match="both said so"):
+        rules.check("safety")
 
 
-def test_commit_of_an_older_term_on_a_majority_is_no_violation_of_safety(trial):
+def test_leader_commit_may_count_the_receiver_of_its_entries(trial):
+    trial.send(0, 1, appending(0, 1, entries="1a", commit=1), PlainReply)
+    assert trial.rules == []
+
+
+@pytest.mark.parametrize("applies_first", [True, False])
+def test_leader_must_not_count_the_receiver_for_itself(trial, applies_first):
     trial.append(0, 1, 1, entries="1a")
-    trial.append(1, 2, 2)
-    trial.append(1, 2, 2, entries="1a")
-    trial.append(1, 2, 2, prev=1, commit=1)
-    assert violations(trial.monitor) == {"commits an older term": False}
+    trial.offer(0, "b", 2, 1)
+    steps = [
+        lambda: trial.send(0, 1, appending(0, 1, prev=1, entries="1b", commit=2), PlainReply),
+        lambda: trial.apply(0, 2, "b"),
+    ]
+    for step in reversed(steps) if applies_first else steps:
+        step()
+    assert "commits too early" in trial.rules
 
 
-def test_inferred_convention_is_no_proof():
-    """The messages count from 0, which the lab can only infer."""
-    trial = FakeTrial()
-    trial.append(0, 1, 1, prev=-1, commit=-1)
-    trial.offer(0, "a", 1, 1)
-    trial.append(0, 1, 1, prev=-1, entries="1a", commit=-1)
-    trial.append(1, 2, 3, prev=-1, entries="1x", commit=-1)
-    assert violations(trial.monitor) == {"two commands": False}
+def test_entry_may_have_another_command_on_the_apply_channel(trial):
+    trial.append(0, 1, 1, entries="1a 1b")
+    trial.apply(1, 2, "no-op")
+    trial.append(2, 0, 2, entries="1a 1b")
+    assert trial.rules == []
 
 
-@pytest.mark.parametrize(
-    ("naming", "is_proof"),
-    [
-        (Naming(methods={"RequestVote": "Canvass"}), False),
-        (Naming({"RequestVote reply": "term granted"}), True),
-        (Naming({"AppendEntries reply": "Term Fine"}), True),
-    ],
-    ids=["inferred", "synonym", "inferred, but not needed"],
-)
-def test_inferred_name_is_no_proof(naming, is_proof):
-    events = observe_trial(BROKEN / "half_the_votes_are_enough.py", "TestManyElections2A", 1).journal.events
-    monitor = Monitor(durable=False, virtual=True)
-    monitor.see(naming.rename(events))
-    assert violations(monitor)["leader without a majority"] is is_proof
+@dataclass
+class WithExtras(AppendEntriesArgs):
+    Ping: bool = False
+    Packed: bytes = b""
+    Round: int = 0
+
+
+def test_flag_that_a_follower_has_sent_proves_no_leader(trial):
+    trial.call(1, 2, WithExtras(1, 1, Ping=True), PlainReply(1, False), method="AppendEntries")
+    assert trial.rules == []
+    assert "not checked: AppendEntries with Ping" in trial.monitor.unchecked[0]
+
+
+def test_counter_in_a_request_hides_no_second_leader(trial):
+    trial.call(1, 2, WithExtras(1, 1, Round=7), PlainReply(1, False), method="AppendEntries")
+    assert trial.rules == ["two leaders"]
+
+
+@pytest.mark.parametrize(("extra", "rules"), [({"Packed": b"zip"}, []), ({"Round": 7}, ["applies too early"])])
+def test_only_a_field_that_can_hold_entries_may_have_brought_them(trial, extra, rules):
+    trial.send(0, 2, appending(0, 1, entries="1a"), PlainReply)
+    trial.call(0, 1, WithExtras(1, 0, **extra), PlainReply(1, True), method="AppendEntries")
+    trial.apply(0, 1, "a")
+    assert trial.rules == rules

@@ -7,6 +7,7 @@ import pytest
 
 from labrun import HOME
 from labrun.labs.raft.rules import RULES
+from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
 from labrun.labs.raft.tools import RaftTools
 from labrun.run.watchers.rule_check import RuleCheck
 from raft.raft import RequestVoteArgs, RequestVoteReply
@@ -116,10 +117,10 @@ def test_restarted_follower_must_not_depose_a_healthy_leader(silence, wait, is_w
 
 
 def test_each_rule_and_warning_has_a_row_in_the_table_and_in_the_manual():
-    kinds = set()
+    kinds = {TWO_LEADERS, TWO_CLAIMS}
     for file in (HOME / "labrun/labs/raft/rules").glob("*.py"):
         source = file.read_text()
-        kinds.update(re.findall(r'(?:\.report|\.warn|_check_one_leader)\(\s*"(.+?)"', source))
+        kinds.update(re.findall(r'(?:\.report|\.warn)\(\s*"(.+?)"', source))
         for constant in re.findall(r"(?:\.report|\.warn)\(\s*([A-Z_]+),", source):
             kinds.update(re.findall(rf'^{constant} = "(.+?)"', source, re.MULTILINE))
     assert kinds == RULES.keys()

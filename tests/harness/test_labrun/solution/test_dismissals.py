@@ -1,0 +1,73 @@
+"""Tests of the comments that dismiss a rule or a wrong step."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from conftest import Lab
+from labrun.solution.dismissals import comment_for, dismissals_in
+from support.changes import PASSES_ON_A_HEARTBEAT, TWO_LEADERS, changed
+from support.unsafe_rafts import UNSAFE
+
+INITIAL = "-m2A", "-kInitial", "--raft=raft.py", "--sim", "--seed=1"
+DISMISSED = "  # lab: ignore[two-leaders]\n"
+
+
+@pytest.mark.quick
+@pytest.mark.parametrize(
+    ("source", "found"),
+    [
+        ("x = 1  # lab: ignore[two-votes]\n", [("two-votes", [1])]),
+        ("x = 1  # noqa  # Lab:ignore[Two votes, older_term] why", [("two-votes", [1]), ("older-term", [1])]),
+        ("x = 1\n# lab: ignore[a]\n\ny = f(\n    1,\n)\nz = 2\n", [("a", [4, 5, 6])]),
+        ("if x:  # lab: ignore[a]\n    y = 1\n", [("a", [1])]),
+        ("\ufeffx = 1\r\ny = 2  # lab: ignore[a]\r\n", [("a", [2])]),
+        ('x = "# lab: ignore[a]"\n', []),
+        ("x = 1  # lab: ignore\n", []),
+        ("x = (  # lab: ignore[a]\n", []),
+    ],
+    ids=["plain", "as typed", "above", "block", "from Windows", "string", "no name", "syntax error"],
+)
+def test_comment_belongs_to_its_statement(tmp_path: Path, source, found):
+    file = tmp_path / "raft.py"
+    file.write_bytes(source.encode())
+    assert [(each.name, list(each.lines)) for each in dismissals_in([file])] == found
+
+
+def test_dismissed_rule_is_silent_unless_the_trial_runs_as_in_grading(lab: Lab):
+    lab.solution(PASSES_ON_A_HEARTBEAT + DISMISSED)
+    lab.run(*INITIAL, "--paper").assert_outcomes(passed=1)
+    lab.run(*INITIAL, "--paper", "--isolate").assert_outcomes(failed=1)
+
+
+def test_harm_ignores_a_dismissal(lab: Lab):
+    lab.solution(TWO_LEADERS + DISMISSED + "# lab: ignore[two-leaders-in-GetState]\n")
+    lab.run(*INITIAL).assert_outcomes(failed=1)
+
+
+@pytest.mark.parametrize(
+    ("line", "is_dismissed"),
+    [
+        ("self.matchIndex[peer] = max(self.matchIndex[peer], index)", True),
+        ("self.acknowledge(peer, self.last_index())", True),
+        ("self.dead.set()", False),
+    ],
+    ids=["its line", "its caller", "another line"],
+)
+def test_wrong_step_is_dismissed_only_at_its_lines(lab: Lab, line, is_dismissed):
+    source = UNSAFE["matches-its-own-last-index"].source
+    lab.solution(changed(source, {line: f"{line}  {comment_for('matchIndex too high')}"}))
+    result = lab.run_as_given(
+        "-m2B", "-kcommits_while_commands_keep_arriving", "--raft=raft.py", "--inspect", "--seed=1"
+    )
+    assert ("set matchIndex of server" in result.stdout.str()) != is_dismissed
+
+
+@pytest.mark.release
+def test_check_offers_the_comment_and_done_lists_it(lab: Lab):
+    check = "-m2A", "--raft=raft.py", "--check", "-x"
+    lab.solution(PASSES_ON_A_HEARTBEAT)
+    (comment,) = re.findall(r"# lab: ignore.*", lab.run_as_given(*check).stdout.str())
+    lab.solution(changed(PASSES_ON_A_HEARTBEAT, {"type(reply)())": f"type(reply)())  {comment}"}))
+    lab.run_as_given(*check).stdout.fnmatch_lines(["dismissed: two-leaders at raft.py:*", "Done*"])
