@@ -102,7 +102,11 @@ def judge_fit(
     if fitting_rounds < required_rounds:
         changes = ["fewer parts in the policy"]
         if fitting_rounds:
-            changes = [f"trials = {fitting_rounds} in the policy", 'not_run = "leave out" in the policy']
+            limit_of_single_tests = ", and no more in test_trials" if grading.test_trials else ""
+            changes = [
+                f"trials = {fitting_rounds} in the policy{limit_of_single_tests}",
+                'not_run = "leave out" in the policy',
+            ]
         needed = seconds_for(required_rounds) * MARGIN
         limit = max(needed / (1 - RESERVE), needed + MIN_RESERVE)
         missing = "all trials" if fitting_rounds else "one trial of each test"

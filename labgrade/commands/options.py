@@ -119,7 +119,7 @@ def _add_grade_command(commands: Commands) -> None:
         "--paper",
         choices=get_args(scoring.PaperRules),
         help="what to do if a trial breaks a rule of the protocol's paper: `off` skips the check, `warn` reports "
-        "it, `safety` fails the trial if the rule is one of safety, and `fail` always does "
+        "it, `safety` also fails the trial if it does harm, and `fail` always does "
         f"(default: {DEFAULTS.paper})",
     )
     add(

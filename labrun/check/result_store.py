@@ -27,7 +27,7 @@ from labrun.record import without_numbers
 from labrun.report.tally import FAILURES, Verdict
 from labrun.solution import pinned_files
 
-FORMAT = 4
+FORMAT = 5
 """Raise this number if a stored result, scenario or seed would mean something else. A run ignores other formats."""
 
 

@@ -85,7 +85,7 @@ TRIALS_HELP = "run each lab test N times, each time with a different seed"
 PAPER_HELP = "fail a test if the solution's messages break a rule of the Raft paper, such as one vote per term"
 PAPER_RULES_HELP = (
     "how to treat a violation of the Raft paper's rules in a trial that otherwise passes: 'off' ignores it, 'warn' "
-    "prints a warning, 'safety' fails the trial if the violation is one of safety, and 'fail' always does, like --paper"
+    "prints a warning, 'safety' also fails the trial if it does harm, and 'fail' always does, like --paper"
 )
 FLAG: dict[str, Any] = {"action": "store_true"}
 
@@ -128,7 +128,7 @@ OPTIONS: dict[str, dict[str, Any]] = {
     },
     "--paper": {
         **FLAG,
-        "help": f"{PAPER_HELP}. By default, only a violation of safety, such as two leaders in one term, fails a test",
+        "help": f"{PAPER_HELP}. By default, only harm fails a test, as when two servers say that they lead one term",
     },
     "--paper-rules": {
         "choices": get_args(PaperRules),

@@ -2,15 +2,12 @@
 
 import json
 import runpy
-import shutil
-import zipfile
 from dataclasses import asdict, fields
 from pathlib import Path
 from unittest.mock import MagicMock
 
 import pytest
 
-from labgrade import autograder
 from labgrade.base import policy
 from labgrade.commands import settings
 from labgrade.handout import workflow_files
@@ -25,6 +22,7 @@ from labrun.report.files import RECORDS
 from labrun.report.scoring import Scoring
 from labrun.report.stored_finding import warning_of
 from labrun.session.command_line import handout
+from support.course.platform_scores import on_gradescope
 from support.course.small_course import PASSES
 from support.course.small_course import course as course
 
@@ -48,17 +46,6 @@ def write_records(self, block, copy, run):
     (run.box / "report").mkdir()
     (run.box / "report" / RECORDS).write_bytes(b"".join(to_line(record_of(*key)) + b"\n" for key in block.left))
     return MagicMock()
-
-
-def on_gradescope(grading, monkeypatch):
-    monkeypatch.setattr(autograder, "write_autograder", lambda *arguments: None)
-    monkeypatch.setattr(autograder, "collect", lambda grading: TESTS)
-    autograder.make_zip(Path("autograder.zip"), grading)
-    with zipfile.ZipFile("autograder.zip") as archive:
-        archive.extractall("root/source")
-    shutil.copytree("in/ada", "root/submission")
-    autograder.main(Path("root").absolute())
-    return json.loads(Path("root/results/results.json").read_text())["score"]
 
 
 def on_github(grading, capsys, records=RECORDED):
@@ -96,7 +83,7 @@ def test_all_four_agree(course, monkeypatch, capsys, keys, points):
     course.grade()
     grading = policy.read(Path("policy.toml"))
     assert course.scores()["ada"] == points
-    assert on_gradescope(grading, monkeypatch) == points
+    assert on_gradescope(grading, TESTS, monkeypatch) == points
     assert on_github(grading, capsys) == points
     assert in_check(grading, monkeypatch) == points
 
@@ -111,7 +98,7 @@ def test_autograder_applies_a_penalty_for_each_day(course, monkeypatch, created,
     course.write("in/ada/raft.py", PASSES)
     metadata = {"created_at": f"2026-12-{created}-08:00", "assignment": {"due_date": "2026-12-01T23:59:59-08:00"}}
     course.write("root/submission_metadata.json", json.dumps(metadata))
-    assert on_gradescope(policy.Grading(mode="sim", trials=1, late_penalty=[0.1, 0.3]), monkeypatch) == points
+    assert on_gradescope(policy.Grading(mode="sim", trials=1, late_penalty=[0.1, 0.3]), TESTS, monkeypatch) == points
 
 
 def test_each_field_of_the_scoring_is_a_key_of_the_policy():

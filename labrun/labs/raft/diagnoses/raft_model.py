@@ -100,12 +100,15 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
         return REQUIREMENTS.get(kind, "")
 
     def unchecked_steps(self) -> list[str]:
-        if self.reading is None or self.evidence.has_stalls:  # late messages can disagree with the right field
+        if self.reading is None:
             return []
-        has_broken_rule = any(finding.certainty == "proved" for finding in self.evidence.of_rules)
         wrong_steps = self.wrong_steps  # finding them also tells the reading what it has misread
+        misreadings = list(self.reading.misreadings())
+        if self.evidence.has_stalls:  # late messages can disagree with the right field
+            return misreadings
+        has_broken_rule = any(finding.certainty == "proved" for finding in self.evidence.of_rules)
         is_disturbed = self.reading.has_disagreeing_field and (has_broken_rule or wrong_steps)
-        return list(self.reading.unchecked(names_fields=not is_disturbed))
+        return [*misreadings, *self.reading.unchecked(names_fields=not is_disturbed)]
 
     def field(self, variable: str) -> Variable:
         return self.variables[cast(Name, variable)]

@@ -338,6 +338,10 @@ class Reading:
     def has_disagreeing_field(self) -> bool:
         return bool(self._disagreeing)
 
+    def misreadings(self) -> Iterator[str]:
+        for kind, fact in self.misread.items():
+            yield f'not checked: the wrong step "{kind}", because the lab has misread your fields: {fact}'
+
     def unchecked(self, *, names_fields: bool = True) -> Iterator[str]:
         """Yield lines that say which variables the invariants cannot judge, and what would help.
 
@@ -360,8 +364,6 @@ class Reading:
                 f"{_not_checked(['log'])} after a snapshot, because the messages do not confirm where your log begins, "
                 "perhaps after another mistake; the lab expects no items before the snapshot's last index"
             )
-        for kind, fact in self.misread.items():
-            yield f'not checked: the wrong step "{kind}", because the lab has misread your fields: {fact}'
         for name, doubt in self._doubts.items():
             yield f"{_not_checked([name])}, because {doubt}"
 

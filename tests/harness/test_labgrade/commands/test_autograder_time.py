@@ -48,6 +48,13 @@ def test_verdict_follows_from_the_durations(durations, settings, is_refused, rea
     assert reason in verdict
 
 
+def test_estimate_has_the_scenarios_and_the_trials_of_each_test():
+    trial = Record(nodeid="", test="a", trial=0, seed=0, mode="virtual", outcome="passed", elapsed=5)
+    grading = Grading(trials=10, test_trials={"a": 3})
+    estimate, _ = autograder_time.judge_fit(grading, ["a"], Container(), [trial], [trial.changed(elapsed=20)])
+    assert "with 3 trials of each test and the scenarios, the solution needs about 70 s" in estimate
+
+
 def test_advised_changes_make_the_trials_fit():
     advice = described([28], not_run="fail")
     assert "trials = 4 " in advice

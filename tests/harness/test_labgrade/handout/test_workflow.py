@@ -71,7 +71,7 @@ def test_rounding_does_not_decide_the_status(tmp_path: Path, monkeypatch, passed
     records = [Record(nodeid="", test=test, trial=0, seed=1, mode="virtual", outcome="passed") for test in passed]
     monkeypatch.delenv("GITHUB_STEP_SUMMARY", raising=False)
     monkeypatch.setattr(grade, "__file__", str(tmp_path / "grade.py"))
-    monkeypatch.setattr(grade, "run", lambda policy: records)
+    monkeypatch.setattr(grade, "run_tests", lambda settings, trials: records)
     assert grade.main() == status
 
 
@@ -79,7 +79,7 @@ def test_servers_get_no_variable_of_the_workflow(template: Path, monkeypatch) ->
     environments = []
     monkeypatch.setenv("TOKEN", "1")
     monkeypatch.setattr(grade.subprocess, "run", lambda command, stdout, env: environments.append(env))
-    grade.run(json.loads((template / POLICY).read_text()))
+    grade.run_tests(json.loads((template / POLICY).read_text()), {"TestReElection2A": 1})
     assert "PATH" in environments[0]
     assert "TOKEN" not in environments[0]
 
@@ -108,7 +108,7 @@ def test_run_without_records_never_passes(tmp_path: Path, monkeypatch, capsys, s
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("GITHUB_STEP_SUMMARY", raising=False)
     monkeypatch.setattr(grade, "__file__", str(tmp_path / "grade.py"))
-    monkeypatch.setattr(grade, "run", lambda policy: [])
+    monkeypatch.setattr(grade, "run_tests", lambda settings, trials: [])
     assert grade.main() == 1
     assert capsys.readouterr().out.endswith(f"{last_line}\n")
 
@@ -118,5 +118,5 @@ def test_lab_gets_a_setting_that_it_knows(template: Path, monkeypatch, version: 
     commands = []
     monkeypatch.setattr(grade, "lab_version", lambda: version)
     monkeypatch.setattr(grade.subprocess, "run", lambda command, stdout, env: commands.append(command))
-    grade.run(json.loads((template / POLICY).read_text()))
+    grade.run_tests(json.loads((template / POLICY).read_text()), {"TestReElection2A": 1})
     assert f"--paper-rules={paper}" in commands[0]

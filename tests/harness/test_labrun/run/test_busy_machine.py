@@ -106,7 +106,7 @@ def test_raft_that_sends_nothing_is_not_excused() -> None:
     assert cause_after(failed_trial((12.0, 19.0), rpcs=0)) == "lab"
 
 
-def test_broken_rule_is_not_excused() -> None:
+def test_harm_is_not_excused() -> None:
     run = failed_trial((12.0, 19.0))
     assert run.journal is not None
     for server in range(2):

@@ -100,6 +100,7 @@ def test_thread_at_a_with_computes_only_at_the_blocks_end(tmp_path: Path, sample
         ("s" * MIN_STARTING, True),
         ("p" * MIN_SAMPLES, True),
         ("ssssw" * MIN_STARTING, False),
+        ("P" * MIN_STARTING, False),  # prints, but uses no CPU time
     ],
 )
 def test_loop_that_starts_threads_or_prints_is_found_unless_it_waits(tmp_path: Path, samples, is_busy) -> None:
@@ -112,7 +113,8 @@ def test_loop_that_starts_threads_or_prints_is_found_unless_it_waits(tmp_path: P
     waiting = SimpleNamespace(**vars(starting) | {"f_back": computing})
     printing = SimpleNamespace(f_code=logging.debug.__code__, f_lineno=1, f_globals=vars(logging), f_back=computing)
     for letter in samples:
-        sampler.sample({1: {"c": computing, "s": starting, "w": waiting, "p": printing}[letter]})
+        frame = {"c": computing, "s": starting, "w": waiting, "p": printing}[letter.lower()]
+        sampler.sample({1: frame}, idle=[1] if letter.isupper() else [])
     assert sampler.found == (BusyLoop(str(file), 2, "ticker") if is_busy else None)
 
 
