@@ -3,8 +3,8 @@
 To add one, write a function in a lab's folder `scenarios`:
 
     @LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES)
-    def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> None:
-        '''A request with one entry arrives after the next entry is committed.'''
+    def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> None:
+        '''A heartbeat arrives after a newer entry is committed.'''
         with make_config(3) as cfg, cfg.scenario as scenario:
             ...
 

@@ -92,6 +92,14 @@ UNSAFE = {
         "keeps_entries_after_a_late_heartbeat",
         {APPENDS: f"        self.put_entries(max(args.PrevLogIndex, self.commitIndex) + 1, [])\n{APPENDS}"},
     ),
+    "keeps-only-committed-entries": Unsafe(
+        "2B",
+        "keeps_entries_after_a_late_request",
+        {
+            APPENDS: "        if args.Entries and args.PrevLogIndex + len(args.Entries) >= self.commitIndex:\n"
+            f"            self.put_entries(args.PrevLogIndex + 1, args.Entries)\n{APPENDS}"
+        },
+    ),
     "obeys-an-old-leader": Unsafe(
         "2B",
         "refuses_entries_of_an_older_term",
@@ -133,6 +141,13 @@ UNSAFE = {
         "2C",
         "remembers_its_vote_after_a_restart",
         {"self.currentTerm, self.votedFor, base,": "self.currentTerm, _, base,"},
+    ),
+    "skips-a-request-that-begins-in-its-snapshot": Unsafe(
+        "2D",
+        "stores_the_entries_that_follow_discarded_ones",
+        {
+            "if args.PrevLogIndex < self.base or ": "if args.PrevLogIndex < self.base:\n            reply.Success = True\n            return\n        if "
+        },
     ),
     "snapshot-drops-later-entries": Unsafe(
         "2D", "keeps_the_entries_after_a_snapshot", {"self.entries_from(index + 1) if has_entry else []": "[]"}

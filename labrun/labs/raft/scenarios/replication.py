@@ -336,9 +336,9 @@ def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> 
         cfg.one(3, 2, True)
 
 
-@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES)
-def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> None:
-    """A request with one entry arrives after the next entry is committed."""
+@LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES, cases=[("after",), ("before",)])
+def keeps_entries_after_a_late_request(make_config: Callable[..., Config], when: str) -> None:
+    """A request with one entry arrives when the next entry is committed, {when} the follower learns of that."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         leader, follower, other = scenario.wait_for_leader()
         cfg.disconnect(other)
@@ -346,9 +346,15 @@ def keeps_entries_after_a_late_request(make_config: Callable[..., Config]) -> No
         scenario.start(leader, "apple")
         scenario.wait_until_held([leader], [follower])
         cfg.delays.stop_holding()
-        scenario.commit([leader, follower], "banana")
+        if when == "after":
+            scenario.commit([leader, follower], "banana")
+        else:
+            cfg.delays.hold_replies([follower], [leader], containing="banana")
+            scenario.start(leader, "banana")
+            scenario.wait_until_received([follower], "banana")
 
         cfg.delays.drop_requests([leader], [follower])
+        scenario.deliver([follower])
         scenario.deliver([leader])
         cfg.disconnect(leader)
         cfg.connect(other)

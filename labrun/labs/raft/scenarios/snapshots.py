@@ -3,7 +3,13 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.raft.requirements import APPLIES_ONCE, KEEPS_ENTRIES, SNAPSHOT_HAS_ITS_TERM, UP_TO_DATE_LOG
+from labrun.labs.raft.requirements import (
+    APPLIES_ONCE,
+    CHECKS_THE_LOG,
+    KEEPS_ENTRIES,
+    SNAPSHOT_HAS_ITS_TERM,
+    UP_TO_DATE_LOG,
+)
 from raft.config import Config
 
 DISCARDING = Subject("2D", "discarding entries")
@@ -82,6 +88,29 @@ def accepts_entries_that_it_has_discarded(make_config: Callable[..., Config]) ->
         cfg.crash1(other)
         cfg.delays.stop_holding()
         cfg.one(5, 2, True)
+
+
+@DISCARDING.scenario("assignment 2D, Old requests", about=CHECKS_THE_LOG)
+def stores_the_entries_that_follow_discarded_ones(make_config: Callable[..., Config]) -> None:
+    """A request begins inside its follower's snapshot and ends with a new entry. Then the leader is cut off."""
+    with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
+        leader, follower, other = scenario.wait_for_leader()
+        cfg.delays.snapshot_at([follower], [3])
+        scenario.commit([leader, follower, other], 1)
+        cfg.delays.drop_replies([follower], [leader])
+        scenario.commit([leader, follower, other], 2, 3)
+        cfg.crash1(other)
+        scenario.start(leader, "apple")
+        scenario.wait_until_received([follower], "apple")
+
+        cfg.delays.stop_holding()
+        cfg.delays.hold_replies([follower], [leader])
+        scenario.wait_until_held([follower], [leader])
+        cfg.delays.drop_requests([leader], [follower])
+        scenario.deliver([follower])
+        cfg.disconnect(leader)
+        scenario.restart(other)
+        cfg.one("banana", 2, True)
 
 
 @DISCARDING.scenario("assignment 2D, Old requests")

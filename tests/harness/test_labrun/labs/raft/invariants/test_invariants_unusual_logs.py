@@ -24,11 +24,11 @@ def symptoms_of(folder, variations, name, *arguments):
     [
         ("log-with-its-end", "refuses_a_longer_but_older_log", "delete them after a conflict"),
         ("log-with-an-overlap", "votes_by_the_last_discarded_entry", "no items before the snapshot's last index"),
-        ("heartbeat-placeholder", "keeps_entries_after_a_late_request", "send an empty list"),
+        ("heartbeat-placeholder", "keeps_entries_after_a_late_request after", "send an empty list"),
     ],
 )
 def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
-    (note,) = symptoms_of(tmp_path, named([design]), scenario)
+    (note,) = symptoms_of(tmp_path, named([design]), *scenario.split())
     assert note.startswith("not checked")
     assert note.endswith(remedy)
 
@@ -44,7 +44,9 @@ def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_pat
 
 
 @pytest.mark.parametrize(
-    "scenario", [["keeps_entries_after_a_late_request"], ["ignores_a_success_of_an_earlier_term", "after"]], ids=str
+    "scenario",
+    [["keeps_entries_after_a_late_request", "after"], ["ignores_a_success_of_an_earlier_term", "after"]],
+    ids=str,
 )
 def test_placeholders_in_heartbeats_do_not_make_a_length_look_like_an_index(scenario, tmp_path):
     symptoms = symptoms_of(tmp_path, named(["heartbeat-placeholder", "matched-is-a-length"]), *scenario)
