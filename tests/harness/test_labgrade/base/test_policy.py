@@ -218,7 +218,7 @@ def test_real_time_trials_of_one_submission_run_in_parallel(
     run = Batch(
         GradedClass(tmp_path, grading, {"TestX2A": "2A", "TestY2A": "2A"}, found.values()), list(found), secrets=[]
     )
-    assert [len(block.trials) for block in run._blocks("trials")] == blocks
+    assert [len(block.trials) for block in run._blocks("trials", rounds=1)] == blocks
 
 
 @needs_sandbox

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import re
 import zipfile
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -39,13 +40,15 @@ def test_built_in_policy_selects_all_required_tests_of_its_part_and_no_others(pa
 @pytest.mark.parametrize("part", BUILT_IN)
 def test_built_in_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
     page = (REPOSITORY / "docs/measurements.md").read_text()
-    (row,) = re.findall(rf"^\| {part} \|.*\| (\d+) \| (\d+) s \|$", page, re.MULTILINE)
-    trials, total = map(float, row)
-    parts = " or ".join(BUILT_IN[part])
-    assert read_built_in(part) == Grading(parts=parts, mode="sim", trials=int(trials), not_run="leave out")
+    ((trials, total),) = re.findall(rf"^\| {part} \|.*\| ([\d to]+) \| (\d+) s \|$", page, re.MULTILINE)
+    grading, parts = read_built_in(part), " or ".join(BUILT_IN[part])
+    counts = sorted({grading.trials, *grading.test_trials.values()})
+    assert trials == (f"{counts[0]} to {counts[-1]}" if len(counts) > 1 else str(counts[0]))
+    expected = Grading(parts=parts, mode="sim", not_run="leave out", harm_cost=0.1)
+    assert grading == replace(expected, trials=grading.trials, test_trials=grading.test_trials)
     processors = 0.5
     margin = 0.375  # an old machine has half the speed of the page's, and a container may be slower still
-    assert total < Container().seconds_for_trials * processors * margin
+    assert int(total) < Container().seconds_for_trials * processors * margin
 
 
 @pytest.mark.release

@@ -111,7 +111,7 @@ def test_no_op_at_the_beginning_is_no_offset(tmp_path: Path) -> None:
 
 
 def test_message_quotes_the_value_that_the_raft_has_sent(tmp_path: Path) -> None:
-    run = observe_trial(write_raft(tmp_path, changed(PLAIN, FROM_0, COMMITS_ALONE)), "TestRejoin2B", 1)
+    run = observe_trial(write_raft(tmp_path, changed(PLAIN, FROM_0, COMMITS_ALONE)), "TestBackup2B", 1)
     (message,) = (broken.message for broken in run.monitor.broken if broken.rule == "commits too early")
     value, index = re.findall(r"sent LeaderCommit (\d+) \(index (\d+)\)", message)[0]
     assert int(index) == int(value) + 1
