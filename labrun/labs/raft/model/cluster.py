@@ -66,6 +66,7 @@ class RaftCall(Call, kw_only=True):
     term: int  # of the request; 0 if it has no positive one
     reply: RaftMessage = NO_MESSAGE  # from the end of the handler on, even if the reply is lost
     leader: Leader | None = None  # of AppendEntries and InstallSnapshot from a live instance
+    field_for_entries: str = ""  # a further field of AppendEntries that is set, and can hold entries, even compressed
     opens_term: bool = False  # whether a live sender has sent no request of this term or a later one before
     newer_term: int = 0  # the receiver's term when the handler began, if it had sent requests of a newer one
     snapshot: int = 0  # the highest index that the receiver's snapshot may have had when it answered
@@ -115,16 +116,6 @@ class RaftCall(Call, kw_only=True):
     def is_unreadable(self) -> bool:
         """Whether a request of a leader may bring entries or a snapshot in fields that the rules do not know."""
         return self.args.says_more or (self.args.last is None and self.args.lastincludedindex is None)
-
-    @property
-    def field_for_entries(self) -> str:
-        """The name of a further field that AppendEntries sets, and that can hold entries, such as compressed ones."""
-        if self.kind != "append" or not self.args.says_more:
-            return ""
-        for (name, _), value in zip(self.method.args.own, self.args.own, strict=True):
-            if value and isinstance(value, bytes | list | tuple | dict):
-                return name
-        return ""
 
     @property
     def reply_term(self) -> int:
@@ -179,6 +170,7 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
         self.term_sent: dict[int, int] = defaultdict(int)  # by server: the highest term in its requests
         self.leader_of: dict[tuple[int, int], Leader] = {}  # by term and server
         self.snapshot_of: dict[int, int] = defaultdict(int)  # by server: the last index that its snapshots may cover
+        self._made_snapshots: set[tuple[int, int]] = set()  # the index and the size of each, by any service
         self._marks_of_others: set[tuple[str, Any]] = set()  # see `_is_from_a_leader`
         self._campaigns: set[tuple[int, int]] = set()  # each term and server with a request for a vote
         self._unknown_requests: dict[tuple[int, int], j.Sent] = {}  # by the sender's term and number: the first one
@@ -217,6 +209,8 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
             kind = "other"
         known_kind = "other" if kind == "vote" and args.candidateid != e.server - self.numbers.start else kind
         call = RaftCall(e, method=method, kind=kind, known_kind=known_kind, args=args, term=term)
+        if kind == "append" and args.says_more:
+            call.field_for_entries = self._field_for_entries(method, args)
         if method.is_unknown:
             self.calls_other_methods = True
             self._unknown_requests.setdefault((self.term_sent[e.server], e.server), e)
@@ -229,6 +223,13 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
             if term > self.term_sent[e.server]:
                 self.term_sent[e.server], call.opens_term = term, True
         return call
+
+    def _field_for_entries(self, method: Method, args: RaftMessage) -> str:
+        for (name, _), value in zip(method.args.own, args.own, strict=True):
+            is_snapshot = isinstance(value, bytes) and (args.prevlogindex, len(value)) in self._made_snapshots
+            if value and isinstance(value, bytes | list | tuple | dict) and not is_snapshot:
+                return name
+        return ""
 
     def _is_from_a_leader(self, server: int, term: int, method: Method, args: RaftMessage) -> bool:
         """Whether an AppendEntries that sets further fields is meant as a leader's.
@@ -276,6 +277,8 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
             self.first_seen.setdefault(e.term, e.number)
 
     def see_made_snapshot(self, e: j.MadeSnapshot) -> None:
+        if type(e.index) is int:
+            self._made_snapshots.add((e.index, e.size))
         self.note_snapshot(e.server, e.index)
 
     def see_applied_snapshot(self, e: j.AppliedSnapshot) -> None:
