@@ -136,7 +136,7 @@ class Record:
 
     @property
     def is_harm(self) -> bool:
-        """Like the function `is_harm`, for the trial's failure."""
+        """Whether the trial has failed for a contradiction in what the API has returned."""
         return not self.passed and self.breaks_safety
 
     @property

@@ -26,13 +26,16 @@ def new_settings(
     options: argparse.Namespace, before: FolderSettings | None, out: Path
 ) -> tuple[FolderSettings, list[str]]:
     """Return the settings, and notes on them. Raises GradingError if they do not fit the folder's results."""
-    built_in: str | None = next((name for name, file in BUILT_IN_POLICIES.items() if file == options.policy), "")
+    named = next((name for name, file in BUILT_IN_POLICIES.items() if file == options.policy), "")
+    built_in: str | None = named
+    table = policy.read_table(options.policy) if named else None
     kept_notes = []
-    if before and built_in and _has_begun_with(before, built_in):  # a new release must not change a class's scores
-        kept_notes = _notes_on_newer_built_in(before.policy, built_in, out)
-        options = argparse.Namespace(**vars(options) | {"policy": None})
+    if before and named and _has_begun_with(before, named) and table != before.built_in_table:
+        # A new release must not change a class's scores.
+        kept_notes = _notes_on_newer_built_in(before.policy, named, out)
+        options, table = argparse.Namespace(**vars(options) | {"policy": None}), before.built_in_table
     elif before and options.policy is None:
-        built_in = before.built_in
+        built_in, table = before.built_in, before.built_in_table
     grading = _read_policy(options, before.policy if before else None)
     check_python(grading)
     grading, notes = _with_solution_outlines(grading, before.policy if before else Grading())
@@ -41,7 +44,7 @@ def new_settings(
     source = describe_source(options.policy, _policy_arguments(options), before.policy_file if before else None)
     if before:
         _check_fixed_settings(before.policy, grading, out)
-    settings = FolderSettings(grading, collect(grading), source, built_in=built_in)
+    settings = FolderSettings(grading, collect(grading), source, built_in=built_in, built_in_table=table)
     return settings, [*notes_on_tests(grading), *notes, *(_describe_changes(before, settings, out) if before else ())]
 
 

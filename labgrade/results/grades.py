@@ -85,6 +85,8 @@ class HuntResult:
     repeat: str
     cost: float  # points that the submission loses for the scenario
     hides_cost: bool = False  # whether students may not see yet how many these are
+    is_harm: bool = False
+    causes: list[str] = field(default_factory=list)  # of harm: the first broken rule, and the first likely cause
 
 
 @dataclass
@@ -238,17 +240,25 @@ def _grade_hunts(
         part = part_in_name(r.test)
         if not r.passed and part not in by_part:
             cost = cost_of_hunt(sum(t.score for t in tests if t.part == part), share)
-            by_part[part] = HuntResult(part, r.cause, r.message, r.story, r.repeat, cost)
+            by_part[part] = HuntResult(
+                part, r.cause, r.message, r.story, r.repeat, cost, is_harm=r.is_harm, causes=_causes_of_harm(r)
+            )
     return [by_part[part] for part in sorted(by_part)]
+
+
+def _causes_of_harm(r: Record) -> list[str]:
+    if not r.is_harm:
+        return []
+    return [*(f"broken rule: {rule}" for rule in r.broken[:1]), *(f"likely cause: {cause}" for cause in r.causes[:1])]
 
 
 def hunt_summary(found: HuntResult) -> str:
     if not found.story:
-        return f"{found.part}: the hunt: {found.message}"
-    if not found.cost:
-        return f"{found.part}: a hunt found: {found.message}, which costs no points"
-    cost = "points" if found.hides_cost else f"{found.cost:g} points"
-    return f"{found.part}: a hunt found: {found.message}, which costs {cost}"
+        return f"{found.part}: the scenarios did not finish: {found.message}"
+    cost = "no points"
+    if found.cost:
+        cost = "points" if found.hides_cost else f"{found.cost:g} points"
+    return f"{found.part}: a scenario {'shows harm' if found.is_harm else 'fails'}: {found.message}, which costs {cost}"
 
 
 @dataclass(frozen=True)

@@ -114,8 +114,10 @@ def unchecked_rules(g: Grade) -> str:
 
 
 def first_failure(g: Grade) -> str:
-    """The first line of the first test's failure."""
-    return next((t.failures[0].message.partition("\n")[0] for t in g.tests if t.failures), "")
+    """The first line of the first test's failure, or else of the first scenario that costs points."""
+    messages = [t.failures[0].message for t in g.tests if t.failures]
+    messages += [hunt_summary(found) for found in g.hunted if found.cost]
+    return messages[0].partition("\n")[0] if messages else ""
 
 
 def _describe_judge(g: Grade) -> str:
@@ -159,7 +161,7 @@ def describe_hunts(hunted: Iterable[HuntResult], *, with_scenarios: bool = True)
     """The lines that a student reads about failed scenarios, with an empty one before each."""
     lines = []
     for found in hunted:
-        lines += ["", hunt_summary(found)]
+        lines += ["", hunt_summary(found), *(f"  {cause}" for cause in found.causes)]
         lines += [f"    {line}".rstrip() for line in found.story.splitlines() if with_scenarios]
         lines += [f"  {line}" for line in _how_to_repeat(found)]
     return lines

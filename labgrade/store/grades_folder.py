@@ -76,6 +76,7 @@ class FolderSettings:
     folder: str = ""  # the path that the grades folder had, in case the course is moved
     format: int = FORMAT
     built_in: str | None = None  # the name of the built-in policy, or "" for none; None if the folder does not tell
+    built_in_table: dict[str, Any] | None = None  # that policy as the folder began with it, without any options
 
 
 @dataclass

@@ -61,7 +61,7 @@ class Mistake:
         """Offer the comment for a mistake that rests only on a reading of the messages or the fields."""
         if any(entry.record.is_harm for entry in self.entries):
             return []
-        kinds = []
+        kinds, places = [], []
         for entry in self.entries:
             if entry.level == "failure" and not entry.record.failed_rule:
                 return []  # a check of the test has failed, too
@@ -69,9 +69,12 @@ class Mistake:
                 kinds.append(entry.record.failed_rule)
             elif entry.finding.is_reading:
                 kinds.append(entry.finding.kind)
+            if entry.finding.found_by == "inspection" and entry.finding.place:
+                places.append(entry.finding.place)
         if not kinds:
             return []
-        advice, comment = "if your design makes this safe, mark the line with", comment_for(*dict.fromkeys(kinds))
+        where = f"mark {places[0]} with" if places else "add this anywhere in your code:"
+        advice, comment = f"if your design makes this safe, {where}", comment_for(*dict.fromkeys(kinds))
         return [f"{advice}  {comment}"] if len(advice) + len(comment) + 2 <= width else [advice, f"  {comment}"]
 
     def history(self, width: int) -> list[str]:

@@ -39,7 +39,7 @@ def store_failure(findings: Sequence[Finding], lines: Sequence[Highlight], resul
     failure = replace(failure, kind=shown(kind), place=shown(str(place or "")))
     history = None
     if result.error is not None and is_harm(result.error):
-        history = trial.harm_history()
+        history = result.settings.tools.diagnostics().harm_history(trial)
         failure = replace(failure, requirement=trial.requirement_against(kind))
     if history:
         rows = sanitize_facts(_aligned(history.rows), trial.evidence.journal)

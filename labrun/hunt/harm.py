@@ -45,6 +45,19 @@ def is_off_topic(target: Target, outcome: Outcome) -> bool:
     return bool(outcome.scenario.name and names) and outcome.scenario.name not in names
 
 
+def on_topic_wrong_step(target: Target, outcome: Outcome) -> Outcome | None:
+    """If a written scenario has passed with a wrong step that it is not about, show that in a scenario which is."""
+    about_it = target.plan.scenarios_about(*outcome.wrong_steps)
+    if outcome.kind or not outcome.scenario.name or outcome.scenario.name in (written.name for written in about_it):
+        return None
+    for written in about_it:
+        if not written.learned:
+            run = execute(target, target.cases_of(written)[0], outcome.seed, depth="steps")
+            if set(run.wrong_steps) & set(outcome.wrong_steps):
+                return run
+    return None
+
+
 def harmful_variant(target: Target, scenario: Scenario, outcome: Outcome) -> Outcome | None:
     """If a scenario has broken a rule without harm, return a similar run that does harm."""
     if outcome.is_harm or not outcome.rule:

@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from labrun.run.watchers.rule_check import RuleSet
     from labwatch import Journal
     from labwatch.findings.evidence import Evidence
+    from labwatch.findings.examined_model import HarmHistory
     from labwatch.findings.finding import Detector
     from labwatch.state.recorder import BeforeMake
     from labwatch.views.narrator import Narrator
@@ -26,6 +27,7 @@ class Diagnostics[Model](NamedTuple):
     detectors: Sequence[Detector[Model]]  # for a failed trial, with causes before their effects
     inspections: Sequence[Detector[Model]]  # also for a trial that has passed
     suspects_base: Callable[[Model], bool] = lambda model: True  # whether the first of several pieces may be at fault
+    harm_history: Callable[[Model], HarmHistory | None] = lambda model: None  # for a trial that has failed with harm
 
 
 class Tools:

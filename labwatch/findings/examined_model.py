@@ -128,10 +128,6 @@ class ExaminedModel[CallType: Call, ServerType: ServerEvents](TrialModel[CallTyp
         """Whether a server was cut off all through the wait that has failed the test."""
         return False
 
-    def harm_history(self) -> HarmHistory | None:
-        """Return the events that have led to a contradiction in the API's results, if a few rows can tell them."""
-        return None
-
     def requirement_against(self, kind: str) -> str:
         """Return the demand of the protocol that a kind of finding breaks, or ""."""
         return ""

@@ -49,7 +49,13 @@ def _hide(g: Grade, own: str, piece: Piece) -> Grade:
         warnings = {hidden(warning): count for warning, count in t.warnings.items()}
         tests.append(replace(t, failures=failures, warnings=warnings, unchecked=list(map(hidden, t.unchecked))))
     hunted = [
-        replace(found, message=hidden(found.message), story=hidden(found.story), repeat=hidden(found.repeat))
+        replace(
+            found,
+            message=hidden(found.message),
+            story=hidden(found.story),
+            repeat=hidden(found.repeat),
+            causes=[],
+        )
         for found in g.hunted
     ]
     anonymous = Grade(own, "", g.score, g.max_score, lab=g.lab, reason=hidden(g.reason), tests=tests, hunted=hunted)

@@ -29,9 +29,10 @@ class RaftTools(Tools):
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.raft.diagnoses import DETECTORS, INSPECTIONS
+        from labrun.labs.raft.diagnoses.harm_history import harm_history
         from labrun.labs.raft.diagnoses.raft_model import RaftModel
 
-        return Diagnostics[RaftModel](RaftModel, DETECTORS, INSPECTIONS)
+        return Diagnostics[RaftModel](RaftModel, DETECTORS, INSPECTIONS, harm_history=harm_history)
 
     def before_make(self, role: str) -> BeforeMake | None:
         from labrun.labs.raft.apply_channel import follow_channel

@@ -8,17 +8,16 @@ from labrpc.harness.wording import shown
 from labrun.check.result_store import SavedScenario
 from labrun.explain import explain
 from labrun.hunt.execute import Outcome
-from labrun.hunt.harm import is_off_topic
+from labrun.hunt.harm import is_off_topic, on_topic_wrong_step
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.scenario import Tried
-from labrun.hunt.search import Hunt, HuntFinding
+from labrun.hunt.search import Hunt
 from labrun.hunt.written import Written
 from labrun.labs import lab_of_part
 from labrun.record import COSTLY
 from labrun.report.stored_finding import warning_of
-from labrun.run.trial_result import TrialResult
 from labrun.session.command_line.collection import hunted_parts
-from labrun.session.hunts.hunt_runner import HuntFailure, HuntRunner, to_saved
+from labrun.session.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.session.items import WORKER
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.trial_report import whole_message
@@ -75,11 +74,6 @@ class GradedScenarios(HuntRunner):
         earlier_plans = [hunts_of(lab)[earlier] for earlier in graded_parts[: graded_parts.index(part)]]
         covered = {subject for plan in earlier_plans for subject in plan.subjects}
         return [written for written in self.target.plan.written.values() if written.subject not in covered]
-
-    def explain_failure(self, found: HuntFinding) -> HuntFailure:
-        """The feedback has the message and a command, which explains the failure on the student's machine."""
-        self.result = TrialResult(self.settings_of(found.outcome))
-        return HuntFailure(found.outcome, (), "")
 
 
 class CheckHunt(HuntRunner):
@@ -144,7 +138,7 @@ class CheckHunt(HuntRunner):
 
     def inspect_new(self, outcome: Outcome) -> None:
         """Report a mistake's harm first. The outcome's own report follows, in case that harm has another cause."""
-        if better := self.hunt.better_failure(outcome):
+        if better := self.hunt.better_failure(outcome) or on_topic_wrong_step(self.target, outcome):
             super().inspect_new(better)
         super().inspect_new(outcome)
 

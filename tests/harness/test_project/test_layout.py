@@ -35,7 +35,7 @@ FOLDERS = {
     ],
     "labrun.run.isolated": ["library_folders protocol", "server judge"],
     "labrun.labs.raft": [
-        "description apply_channel",
+        "description apply_channel requirements",
         "model",
         "variables",
         "places narrator",

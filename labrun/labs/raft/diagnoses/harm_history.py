@@ -13,16 +13,14 @@ from __future__ import annotations
 
 import textwrap
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from labrpc.harness.wording import joined, named_servers, short_repr, time_of
+from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.invariants.instances import Log
 from labwatch import journal as j
 from labwatch.findings.examined_model import HarmHistory
 from labwatch.state.values import value_text
-
-if TYPE_CHECKING:
-    from labrun.labs.raft.diagnoses.raft_model import RaftModel
 
 FIRST_ROWS, LAST_ROWS = 3, 6  # of a longer history
 WIDTH, MIN_WORDS = 80, 30  # characters of a row, and at least of its words
@@ -39,6 +37,8 @@ class _Act(NamedTuple):
 
 def harm_history(trial: RaftModel) -> HarmHistory | None:
     """Return the history of two commands at one index, or else of two leaders of one term."""
+    if trial.evidence.journal.dropped:
+        return None
     if conflict := _first_conflict(trial):
         return _of_two_commands(trial, *conflict)
     return _of_two_leaders(trial)
@@ -60,7 +60,8 @@ def _of_two_commands(trial: RaftModel, first: j.Applied, second: j.Applied) -> H
     if len(accepted) < 2:
         return None  # no change of leader has led to it; a server may apply a wrong entry of its own log
     acts = [_Act(took, f"accepts {_name_of(took.command)}") for took in accepted]
-    acts += [_Act(put, f"applies {_name_of(put.command)}") for put in (first, second)]
+    acts.append(_Act(first, f"applies {_name_of(first.command)}{_further_appliers(trial, first, second)}"))
+    acts.append(_Act(second, f"applies {_name_of(second.command)}"))
     first_term = min(took.term or 0 for took in accepted)
     acts += [_Act(act, f"leads term {term}", term) for (_, _, term), act in trial.leaders.items() if term >= first_term]
     turns = _turns(trial, acts, second)
@@ -76,6 +77,15 @@ def _of_two_commands(trial: RaftModel, first: j.Applied, second: j.Applied) -> H
     heading = [f"server {trial.numbers[0]}", *map(str, trial.numbers[1:])]
     which = f"from index {index} on" if len(indices) > 1 else f"at index {index}"
     return _history(f"how it came about: the terms in each log {which} (* leads)", turns, cells, heading)
+
+
+def _further_appliers(trial: RaftModel, first: j.Applied, second: j.Applied) -> str:
+    """The failure's message may name any server that has applied the first command."""
+    others = set()
+    for server in trial.servers.values():
+        others |= {put.server for put in server.applied if put.index == first.index and put.number < second.number}
+    others.discard(first.server)
+    return f" (so {'do' if len(others) > 1 else 'does'} {named_servers(others)})" if others else ""
 
 
 def _name_of(command: object) -> str:

@@ -7,7 +7,6 @@ from collections.abc import Iterator
 from typing import cast
 
 from labrun.labs.raft.apply_channel import puts_in
-from labrun.labs.raft.diagnoses.harm_history import harm_history
 from labrun.labs.raft.diagnoses.recovery import has_recovered, is_forgotten
 from labrun.labs.raft.invariants import find_wrong_steps
 from labrun.labs.raft.invariants.confirmation import Reading
@@ -19,7 +18,7 @@ from labrun.labs.raft.variables import Name, Variables, find_variables
 from labrun.labs.raft.variables.behaviour import observe
 from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
-from labwatch.findings.examined_model import ExaminedModel, HarmHistory
+from labwatch.findings.examined_model import ExaminedModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import answer_to_harness
@@ -92,9 +91,6 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
         if known is None or not self.has_waited_in_vain:
             return False
         return known.was_cut_off(self.failed_at - WAIT, self.failed_at - REACTION_TIME)
-
-    def harm_history(self) -> HarmHistory | None:
-        return None if self.evidence.journal.dropped or not self.serves_the_test else harm_history(self)
 
     def requirement_against(self, kind: str) -> str:
         return REQUIREMENTS.get(kind, "")

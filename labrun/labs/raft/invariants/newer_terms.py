@@ -80,7 +80,8 @@ def _describe_leading_on(server: RaftInstance, term: int, adoption: Change, requ
     role_change = server.role.last_change(request)
 
     if server.roles:
-        if role_change and role_change.time > adoption.time and role_change.new == server.roles.leader:
+        is_in_this_term = role_change and role_change.time > adoption.time and server.term.after(role_change) == term
+        if role_change and is_in_this_term and role_change.new == server.roles.leader:
             # The server became leader after the adoption, without an election in this term.
             return wrong_step(
                 LEADS_ON,

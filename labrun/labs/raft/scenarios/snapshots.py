@@ -7,6 +7,7 @@ from labrun.labs.raft.requirements import (
     APPLIES_ONCE,
     CHECKS_THE_LOG,
     KEEPS_ENTRIES,
+    SAVES_ENTRIES,
     SNAPSHOT_HAS_ITS_TERM,
     UP_TO_DATE_LOG,
 )
@@ -90,7 +91,7 @@ def accepts_entries_that_it_has_discarded(make_config: Callable[..., Config]) ->
         cfg.one(5, 2, True)
 
 
-@DISCARDING.scenario("assignment 2D, Old requests", about=CHECKS_THE_LOG)
+@DISCARDING.scenario("assignment 2D, Old requests", about=CHECKS_THE_LOG + SAVES_ENTRIES)
 def stores_the_entries_that_follow_discarded_ones(make_config: Callable[..., Config]) -> None:
     """A request begins inside its follower's snapshot and ends with a new entry. Then the leader is cut off."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:

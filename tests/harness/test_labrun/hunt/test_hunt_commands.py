@@ -81,5 +81,5 @@ def test_failure_behind_an_ignored_rule(lab: Lab) -> None:
     first = failure_of(lab, *command)
     record = failure_of(lab, *command, "--ignore-rules=two-leaders,two-leaders-in-GetState")
     assert record["message"] != first["message"]
-    assert "--ignore-rules two-leaders,two-leaders-in-GetState" in record["repeat"]
+    assert '--ignore-rules "two-leaders,two-leaders-in-GetState"' in record["repeat"]
     assert_repeats_elsewhere(lab, record)

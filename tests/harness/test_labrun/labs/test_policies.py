@@ -57,7 +57,7 @@ def test_handout_with_a_built_in_policy_ends_with_its_part(tmp_path: Path) -> No
     assert sorted(file.name for file in (tmp_path / "tests").iterdir()) == ["test_2a.py", "test_2b.py"]
     assert main(["handout", str(tmp_path), "--policy", "3A", "--update"]) == 0
     assert max(file.name for file in (tmp_path / "tests").iterdir()) == "test_3a.py"
-    assert "Each test of part 3A has 1 trial in virtual time" in (tmp_path / "README.md").read_text()
+    assert "Each test of part 3A has 1 to 3 trials in virtual time" in (tmp_path / "README.md").read_text()
 
 
 @pytest.mark.release

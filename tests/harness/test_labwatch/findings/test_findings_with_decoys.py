@@ -17,11 +17,11 @@ from labrun.explain import explain
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
 from support.changes import REFERENCE, changed
-from support.decoys import write_with_decoys
 from support.diagnosis import texts_of
 from support.paths import BROKEN, SOLUTIONS, copy_sources
 from support.solutions import solutions
 from support.virtual_trials import run_failing, trial_of
+from test_labwatch.findings.decoys import write_with_decoys
 
 
 @pytest.fixture(autouse=True)

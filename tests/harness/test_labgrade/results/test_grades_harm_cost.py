@@ -1,5 +1,6 @@
 """Harm in a written scenario costs the same points with the grader, on Gradescope and on GitHub."""
 
+import csv
 import json
 import os
 import shutil
@@ -93,8 +94,16 @@ def test_folder_keeps_its_built_in_policy_after_an_upgrade(course, monkeypatch):
     assert (kept.trials, kept.harm_cost) == (2, 0)
 
 
+@pytest.mark.quick
+def test_built_in_policy_replaces_the_trials_of_a_quick_run(course):
+    course.write("in/ada.py", PASSES)
+    course.run("grade", "in/ada.py", "--out=out", "--policy=2A", "--trials=1")
+    course.run("grade", "in/ada.py", "--out=out")
+    assert "trials = 50, not 1" in course.run("grade", "in/ada.py", "--out=out", "--policy=2A")
+
+
 @pytest.mark.release
-def test_unsafe_raft_that_passes_the_tests_has_one_score_everywhere(tmp_path, monkeypatch):
+def test_unsafe_raft_that_passes_the_tests_has_one_score_everywhere(tmp_path, monkeypatch, capfd):
     monkeypatch.chdir(tmp_path)
     Path("policy.toml").write_text(
         "[tool.labgrade]\ntrials = 1\ntest_trials = {TestReElection2A = 2}\nseed = 0\nharm_cost = 0.1"
@@ -104,6 +113,13 @@ def test_unsafe_raft_that_passes_the_tests_has_one_score_everywhere(tmp_path, mo
     assert main(["grade", "in/ada", "--out=out", "--policy=policy.toml"]) == 0
     (ada,) = json.loads(Path("out/grades.json").read_text())["submissions"]
     assert (ada["score"], [test["passed"] for test in ada["tests"]]) == (27, [1, 2, 1])
+
+    (row,) = csv.DictReader(Path("out/grades.csv").read_text("utf-8-sig").splitlines())
+    assert row["first failure"].startswith("2A: a scenario shows harm: ")
+    assert "  broken rule: " in Path("out/ada/feedback.txt").read_text()
+    capfd.readouterr()
+    assert main(["repeat", "out", "ada"]) == 0
+    assert "how it came about" in capfd.readouterr().out
 
     grading, tests = policy.read(Path("policy.toml")), {test["test"]: "2A" for test in ada["tests"]}
     make_classroom(tmp_path / "repository", grading, tests)
