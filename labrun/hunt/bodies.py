@@ -96,10 +96,10 @@ class WalkBody(ScenarioBody):
                     self.executed.append(line)
                     self.times.append(run.rules.now() if run.rules else 0.0)
                     eval(_compiled(line), {"cfg": cfg})
-                if run.rules and cfg.seconds() >= next_question:
+                if run.rules and run.rules.now() >= next_question:
                     if run.rules.failing and not self._passes_rules:
                         return
-                    next_question = QUESTION_GROWTH * cfg.seconds()
+                    next_question = QUESTION_GROWTH * run.rules.now()
 
 
 _source_of = functools.cache(inspect.getsource)

@@ -150,8 +150,10 @@ class _Report:
         yield from map(self._with_main, statements[:after_mains])
         yield from ([excerpt] for excerpt in self._code.excerpts)  # a name must not take the room of a main line
         yield from ([other] for other in others)
-        yield [_SITUATION]  # the scenario's name is in the title
+        if not self._failure.history:  # which tells the situation, too
+            yield [_SITUATION]  # the scenario's name is in the title
         yield from map(self._with_main, (each for each in statements if ranks[each] <= NEAR))
+        yield [_SITUATION]
         yield [_TABLE]
         yield from map(self._with_main, statements[after_mains:])
         yield from ([*self._with_main(statement), *statement.notes] for statement in statements)

@@ -94,7 +94,7 @@ def test_missing_election_restriction_is_not_blamed_on_the_repairs(lab: Lab) -> 
     for seed in range(1, 6):
         result = lab.run_as_given("-m2B", "--hunt", "-k", "repairing or up-to-date", f"--raft={raft}", f"--seed={seed}")
         assert rows(result)["repairing logs"] == "3 passed"
-        result.stdout.fnmatch_lines(["*Next: refuses a candidate with a shorter log*"])
+        result.stdout.fnmatch_lines(['*Next: fix the mistake "vote for an older log"'])
 
 
 @pytest.mark.slow

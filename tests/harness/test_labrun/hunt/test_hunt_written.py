@@ -205,7 +205,8 @@ def truncates(lab):
     return PLANTED["always-truncates"].designs["with-heartbeats"](lab.pytester.path)
 
 
-def test_failure_names_its_situation_and_prints_a_test_that_fails_alike(lab, truncates):
+def test_failure_names_its_situation_and_prints_a_test_that_fails_alike(lab, truncates, monkeypatch):
+    monkeypatch.setenv("LINES", "30")  # below a history, the code gets its room first
     result = lab.run_as_given(*HUNT, "-k", "keeps_entries_after_a_late_heartbeat", "--report=out")
     assert SITUATION in result.stdout.str().partition("first failure")[2]
     (record,) = json.loads(Path("out/results.json").read_text())["trials"]
@@ -220,9 +221,7 @@ def test_check_lists_a_written_scenario_with_a_command_that_shows_it(lab):
     """With a second worker, a walk might show the mistake first."""
     PLANTED["counts-old-votes"].designs["at-once"](lab.pytester.path)
     output = lab.run_as_given("-m2A", "--raft=myraft.py", "--check", "--seed=1", "-n1").stdout.str()
-    command = next(
-        line for line in output.partition("this scenario aims at: ")[2].splitlines() if line.startswith("pytest ")
-    )
+    command = next(line for line in output.partition("= 1. 2A, ")[2].splitlines() if line.startswith("pytest "))
     assert "cfg.scenario as scenario" in lab.run_as_given(*shlex.split(command)[1:]).stdout.str()
 
 

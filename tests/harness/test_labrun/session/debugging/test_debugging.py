@@ -46,7 +46,7 @@ PROBLEMS = {
     "test": Problem(NO_MAJORITY, "-m 2A -k Initial --sim", "first failure, TestInitialElection2A"),
     "wrong step": Problem(FORGETS_VOTE, "-m 2A -k Initial --inspect", "wrong step at", status=0),
     "wrong step in a hunt": Problem(FORGETS_VOTE, "-k steps_down_for_a_newer_leader --inspect", "wrong step", 0),
-    "broken rule": Problem(READS_TERM_LATE, "-m 2A -k Many --sim --trials 4", "first failure, TestMany"),
+    "broken rule": Problem(READS_TERM_LATE, "-m 2A -k Many --sim --trials 4 --paper", "first failure, TestMany"),
     "race": Problem(
         {"        with self.mu:\n            return self.currentTerm,": "        return self.currentTerm,"},
         "-m 2A -k Initial --race",
@@ -399,4 +399,5 @@ def test_steps_of_the_test_end_at_the_broken_rule(student_with):
     assert 0 < max(map(float, re.findall(r"^ +(\d+\.\d+) s  ", steps, re.MULTILINE))) <= broken_at
     cause = failed.screen.partition("likely causes")[2].partition("repeat with")[0]
     assert ".py:" in cause
-    assert cause[:200] in run_in_terminal(*student.command, "--paper-rules=warn").screen  # of the passing test
+    by_default = [word for word in student.command if word != "--paper"]
+    assert cause[:200] in run_in_terminal(*by_default).screen  # of the passing test
