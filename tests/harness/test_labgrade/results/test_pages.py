@@ -136,7 +136,7 @@ def out(tmp_path: Path) -> Path:
 
 def test_feedback_page_explains_points_that_a_hunt_costs(out: Path) -> None:
     for file, whose in (("Team_A_5/feedback.html", "Team A"), ("anonymous/submission-1.html", "submission-1")):
-        told = (out / file).read_text().partition("<h2>Hunt in part 2A</h2>")[2]
+        told = (out / file).read_text().partition("<h2>Scenario of part 2A</h2>")[2]
         assert f"a scenario fails: {whose}: no leader, which costs 1.5 points<" in told
         assert 'Repeat with: <code>pytest <span class="option">--hunt</span> 9x</code>' in told
         assert ">cfg.crash1(2)</pre>" in told
