@@ -114,9 +114,9 @@ def unchecked_rules(g: Grade) -> str:
 
 
 def first_failure(g: Grade) -> str:
-    """The first line of the first test's failure, or else of the first scenario that costs points."""
+    """The first line of the first test's failure, or else of a scenario whose harm or exception costs points."""
     messages = [t.failures[0].message for t in g.tests if t.failures]
-    messages += [hunt_summary(found) for found in g.hunted if found.cost]
+    messages += [hunt_summary(found) for found in g.hunted if found.cost and (found.is_harm or found.cause == "died")]
     return messages[0].partition("\n")[0] if messages else ""
 
 

@@ -12,7 +12,7 @@ from typing import Literal
 LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
 LEAK = "LeakWarning"  # the kind of a finding about a thread that outlives Kill
 BUSY_LOOP = "busy loop"
-MEASURED = (BUSY_LOOP, "slow duty")  # the kinds of warnings that rest on no reading of a message
+MEASURED = (BUSY_LOOP, "slow duty", "too many idle RPCs")  # warnings that rest on no reading of a message
 
 FoundBy = Literal[
     "failure",  # the failure itself, with the name of its mistake and the facts and code of its report
