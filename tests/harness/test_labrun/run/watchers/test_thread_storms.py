@@ -21,26 +21,26 @@ STORM = """
         return super().GetState()
 """
 
-# The trial waits in real time until the line of progress has been drawn.
+# The trial waits in real time until the line of progress has been drawn. A world would replace a queue with its own.
 EAGER = """
-import queue
+import os
 from labrun.session.debugging import progress
 from labrun.run.watchers import thread_storms
 
 progress.DELAY, progress.INTERVAL, thread_storms.MIN_THREADS = 0, 0.001, 20
-drawn = queue.SimpleQueue()
+reader, writer = os.pipe()
 write = progress.ProgressLine._write
 
 def write_and_tell(self, text):
     write(self, text)
     if "threads" in text:
-        drawn.put(text)
+        os.write(writer, b".")
 
 progress.ProgressLine._write = write_and_tell
 
 def wait_until_drawn():
-    for _ in range(drawn.qsize() + 2):  # the next line may still describe an earlier moment
-        drawn.get(timeout=20)
+    for _ in range(3):  # the lines so far, one that may still describe an earlier moment, and a new one
+        os.read(reader, 1 << 16)
 """
 
 SLOW_EXAMINATION = """
@@ -80,6 +80,7 @@ def test_terminal_names_the_line_that_starts_the_storm(lab, start, effect, kind)
     session = run_in_terminal("-m2A", "-kInitial", "--raft=solution/mine.py", "--sim", "--seed=1", "-peager")
     assert re.search(rf"\r  running, \d+ s so far: \d+ threads; mine.py:{line} keeps starting {kind}", session.raw)
     assert "s so far" not in session.text
+    assert "Unsupported" not in session.text
 
 
 @pytest.mark.parametrize(
