@@ -11,7 +11,7 @@ from labrun import HOME
 from labrun.explain import explain
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target, execute, run_scenario
-from labrun.hunt.harm import harmful_variant
+from labrun.hunt.harm import harmful_variant, on_topic_wrong_step
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.search import Hunt
 from labrun.labs import lab_of_part
@@ -116,6 +116,18 @@ def test_check_shows_the_harm_of_a_wrong_step_first_and_its_command_repeats_it(l
     result.stdout.re_match_lines([r"-+ how it came about", r"=+ 1\. 2B, failure in a hunt", "apply error"])
     (command,) = (line for line in result.outlines if line.startswith("pytest "))
     lab.run_as_given(*shlex.split(command)[1:]).stdout.re_match_lines([r"=+ lab: first failure", "apply error"])
+
+
+def test_wrong_step_is_shown_in_a_scenario_that_is_about_it(tmp_path):
+    edits = {"            return False\n        self.follow(": "            self.follow(args.LeaderId)\n            return False\n        self.follow("}  # fmt: skip
+    target = target_for(tmp_path, changed(CORRECT, edits), "2A")
+    (case,) = target.cases_of(target.plan.written["elects_no_leader_without_a_majority"])
+    runs = (execute(target, case, seed, depth="steps") for seed in range(1, 10))
+    aside = next(run for run in runs if run.wrong_steps and not run.kind)
+
+    better = on_topic_wrong_step(target, aside)
+    assert (better.scenario.name, better.wrong_steps) == ("stays_leader_despite_an_old_heartbeat", aside.wrong_steps)
+    assert on_topic_wrong_step(target, better) is None
 
 
 def test_walk_gets_an_ending_that_does_harm(tmp_path):

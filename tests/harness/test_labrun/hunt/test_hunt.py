@@ -210,7 +210,7 @@ def test_hunt_marker_rejects_invalid_arguments_and_options(lab: Lab) -> None:
 # --- grading ---
 
 
-def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> None:
+def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
     right = (SOLUTIONS / "styles/ticker.py").read_text()
     votes_twice = changed(
         right, {"self.votedFor, reply.VoteGranted = args.CandidateId, True": "reply.VoteGranted = True"}
@@ -228,6 +228,9 @@ def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path) -> 
         assert [line for line in grade["look"] if line.startswith("2A: a scenario shows harm: servers ")]
     assert "def TestHunt2A(make_config):" in found["story"]
     assert found["story"].splitlines()[-1] in (out / "votes_twice/feedback.txt").read_text()
+    capfd.readouterr()
+    assert main(["repeat", str(out), "votes_twice"]) == 0
+    assert "lab: first failure, TestHunt2A" in capfd.readouterr().out
 
 
 # --- repeatability ---
