@@ -86,7 +86,7 @@ class HuntResult:
     cost: float  # points that the submission loses for the scenario
     hides_cost: bool = False  # whether students may not see yet how many these are
     is_harm: bool = False
-    causes: list[str] = field(default_factory=list)  # of harm: the first broken rule, and the first likely cause
+    causes: list[str] = field(default_factory=list)  # of harm: the most likely one
 
 
 @dataclass
@@ -240,16 +240,11 @@ def _grade_hunts(
         part = part_in_name(r.test)
         if not r.passed and part not in by_part:
             cost = cost_of_hunt(sum(t.score for t in tests if t.part == part), share)
+            causes = list(r.causes[:1]) if r.is_harm else []
             by_part[part] = HuntResult(
-                part, r.cause, r.message, r.story, r.repeat, cost, is_harm=r.is_harm, causes=_causes_of_harm(r)
+                part, r.cause, r.message, r.story, r.repeat, cost, is_harm=r.is_harm, causes=causes
             )
     return [by_part[part] for part in sorted(by_part)]
-
-
-def _causes_of_harm(r: Record) -> list[str]:
-    if not r.is_harm:
-        return []
-    return [*(f"broken rule: {rule}" for rule in r.broken[:1]), *(f"likely cause: {cause}" for cause in r.causes[:1])]
 
 
 def hunt_summary(found: HuntResult) -> str:

@@ -161,7 +161,7 @@ def describe_hunts(hunted: Iterable[HuntResult], *, with_scenarios: bool = True)
     """The lines that a student reads about failed scenarios, with an empty one before each."""
     lines = []
     for found in hunted:
-        lines += ["", hunt_summary(found), *(f"  {cause}" for cause in found.causes)]
+        lines += ["", hunt_summary(found), *(f"  likely cause: {cause}" for cause in found.causes)]
         lines += [f"    {line}".rstrip() for line in found.story.splitlines() if with_scenarios]
         lines += [f"  {line}" for line in _how_to_repeat(found)]
     return lines

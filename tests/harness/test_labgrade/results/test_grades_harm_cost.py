@@ -116,7 +116,7 @@ def test_unsafe_raft_that_passes_the_tests_has_one_score_everywhere(tmp_path, mo
 
     (row,) = csv.DictReader(Path("out/grades.csv").read_text("utf-8-sig").splitlines())
     assert row["first failure"].startswith("2A: a scenario shows harm: ")
-    assert "  broken rule: " in Path("out/ada/feedback.txt").read_text()
+    assert "  likely cause: " in Path("out/ada/feedback.txt").read_text().partition("shows harm")[2]
     capfd.readouterr()
     assert main(["repeat", "out", "ada"]) == 0
     assert "how it came about" in capfd.readouterr().out
