@@ -85,8 +85,10 @@ class HuntResult:
     repeat: str
     cost: float  # points that the submission loses for the scenario
     hides_cost: bool = False  # whether students may not see yet how many these are
+    # Only of the scenarios that `harm_cost` runs:
+    is_charged: bool = False  # see labrun.report.scoring
     is_harm: bool = False
-    causes: list[str] = field(default_factory=list)  # of harm: the most likely one
+    causes: list[str] = field(default_factory=list)  # the most likely one
 
 
 @dataclass
@@ -229,21 +231,24 @@ def _grade_hunts(
     g: Grading, known: dict[Stage, dict[TrialKey, Record]], tests: Sequence[TestGrade]
 ) -> list[HuntResult]:
     """The failed hunts. A failure costs a share of the points that the submission has earned in its part, once."""
-    failures: list[tuple[Record, float]] = []  # each with its share
-    for record in known["scenarios"].values() if g.harm_cost else ():
-        failures.append((record, g.harm_cost if record.story and is_charged(record) else 0.0))
-    for record in known["hunt"].values() if g.hunt else ():
-        failures.append((record, g.hunt_cost if record.story else 0.0))
+
+    def result(r: Record, share: float) -> HuntResult:
+        part = part_in_name(r.test)
+        cost = cost_of_hunt(sum(t.score for t in tests if t.part == part), share) if r.story else 0.0
+        return HuntResult(part, r.cause, r.message, r.story, r.repeat, cost)
+
+    results = []
+    for r in known["scenarios"].values() if g.harm_cost else ():
+        if not r.passed:
+            found = result(r, g.harm_cost if is_charged(r) else 0.0)
+            causes = [cause for cause in r.causes[:1] if not cause.startswith("remark: ")]
+            results.append(replace(found, is_charged=is_charged(r), is_harm=r.is_harm, causes=causes))
+    # Version 2.0 has marked the records of broken rules as harm, too. So a hunt's record says nothing about it here.
+    results += [result(r, g.hunt_cost) for r in known["hunt"].values() if g.hunt and not r.passed]
 
     by_part: dict[str, HuntResult] = {}
-    for r, share in sorted(failures, key=lambda failure: failure[1], reverse=True):
-        part = part_in_name(r.test)
-        if not r.passed and part not in by_part:
-            cost = cost_of_hunt(sum(t.score for t in tests if t.part == part), share)
-            causes = list(r.causes[:1]) if r.is_harm else []
-            by_part[part] = HuntResult(
-                part, r.cause, r.message, r.story, r.repeat, cost, is_harm=r.is_harm, causes=causes
-            )
+    for found in sorted(results, key=lambda found: found.cost, reverse=True):
+        by_part.setdefault(found.part, found)
     return [by_part[part] for part in sorted(by_part)]
 
 

@@ -116,7 +116,7 @@ def unchecked_rules(g: Grade) -> str:
 def first_failure(g: Grade) -> str:
     """The first line of the first test's failure, or else of a scenario whose harm or exception costs points."""
     messages = [t.failures[0].message for t in g.tests if t.failures]
-    messages += [hunt_summary(found) for found in g.hunted if found.cost and (found.is_harm or found.cause == "died")]
+    messages += [hunt_summary(found) for found in g.hunted if found.is_charged]
     return messages[0].partition("\n")[0] if messages else ""
 
 

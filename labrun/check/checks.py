@@ -95,6 +95,7 @@ class SelectedPart:
     scenarios: frozenset[str] = frozenset()  # the tests that a hunt has written. They have one seed, and one way to run
     is_whole: bool = True  # whether all of the lab's tests of this part are selected; only then is it hunted
     has_rules: bool = True  # whether the lab has rules for --paper
+    rule_names: frozenset[str] = frozenset()  # as in RuleSet
     joint_rules: frozenset[str] = frozenset()  # as in RuleSet
     written: tuple[WrittenScenario, ...] = ()  # in the order of the hunt
     walks: int = 0  # that "Done" needs; none without a hunt

@@ -22,6 +22,7 @@ class Entry(Occurrence):
 
     check: Check
     position: int  # of its trial in the queue
+    is_reading: bool = False  # of a wrong step or a warning: whether it rests on what messages or fields seem to mean
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -39,11 +40,12 @@ def entries_of(outcome: WorkerOutcome, part: SelectedPart, check: Check, positio
     entry = partial(Entry, part=part.name, check=check, position=position, reported_rules=outcome.reported_rules)
     steps = record.found_by("inspection")
     for step in steps:
-        yield entry(step, record.about(step))
+        yield entry(step, record.about(step), is_reading=True)
     if record.passed:
         stands_alone = outcome.scenario is not None and not any(step.has_effect for step in steps)
         for warning in _warnings(outcome):
-            yield entry(warning, record.changed(message=warning.text), stands_alone=stands_alone)
+            is_reading = warning.found_by == "rules" and warning.kind in part.rule_names  # unlike a busy loop
+            yield entry(warning, record.changed(message=warning.text), stands_alone=stands_alone, is_reading=is_reading)
         return
     failure = failure_in(record)
     is_own_decision = bool(record.failed_rule) and record.failed_rule not in part.joint_rules

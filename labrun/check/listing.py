@@ -67,7 +67,7 @@ class Mistake:
                 return []  # a check of the test has failed, too
             if entry.level == "failure":
                 kinds.append(entry.record.failed_rule)
-            elif entry.finding.is_reading:
+            elif entry.is_reading:
                 kinds.append(entry.finding.kind)
             if entry.finding.found_by == "inspection" and entry.finding.place:
                 places.append(entry.finding.place)

@@ -66,6 +66,7 @@ class SelectedTests:
             scenarios=frozenset(_name_of(item) for item in items if item.stash[TRIAL].is_scenario),
             is_whole=is_whole,
             has_rules=rules is not None,
+            rule_names=rules.names if rules else frozenset(),
             joint_rules=rules.joint if rules else frozenset(),
             written=self._written_scenarios(name) if has_hunt and is_whole else (),
             walks=hunts_of(lab)[name].walks_for_done if has_hunt and is_whole else 0,

@@ -11,8 +11,6 @@ from typing import Literal
 
 LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
 LEAK = "LeakWarning"  # the kind of a finding about a thread that outlives Kill
-BUSY_LOOP = "busy loop"
-MEASURED = (BUSY_LOOP, "slow duty", "too many idle RPCs")  # warnings that rest on no reading of a message
 
 FoundBy = Literal[
     "failure",  # the failure itself, with the name of its mistake and the facts and code of its report
@@ -114,11 +112,6 @@ class StoredFinding:
     @property
     def is_broken_rule(self) -> bool:
         return self.found_by == "rules" and self.certainty == "proved"
-
-    @property
-    def is_reading(self) -> bool:
-        """Whether it rests on what the lab takes messages or fields to mean, so that a student may dismiss it."""
-        return self.found_by in ("rules", "inspection") and self.kind not in MEASURED
 
     @property
     def as_warning(self) -> str:

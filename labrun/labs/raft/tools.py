@@ -25,7 +25,9 @@ class RaftTools(Tools):
         joint = frozenset(kind for kind, rule in RULES.items() if rule.is_joint)
         timed = frozenset(kind for kind, rule in RULES.items() if rule.is_about_time or "timer" in rule.variables)
         harm = HarmRules(fact=TWO_CLAIMS, sign=TWO_LEADERS, watch=RivalLeaders)
-        return RuleSet(Monitor, harm, unscored, joint, timed, mentioned=frozenset({"many heartbeats"}))
+        return RuleSet(
+            Monitor, harm, frozenset(RULES), unscored, joint, timed, mentioned=frozenset({"many heartbeats"})
+        )
 
     def diagnostics(self) -> Diagnostics[Any]:
         from labrun.labs.raft.diagnoses import DETECTORS, INSPECTIONS

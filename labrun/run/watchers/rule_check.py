@@ -59,6 +59,7 @@ class RuleSet(NamedTuple):
 
     make: Callable[..., Rules]  # takes `durable` and `virtual`
     harm: HarmRules
+    names: frozenset[str] = frozenset()  # of all rules and warnings
     unscored: frozenset[str] = frozenset()  # the rules and warnings that never cost points
     joint: frozenset[str] = frozenset()  # the rules about several servers, and not about one server's own decision
     timed: frozenset[str] = frozenset()  # the rules that measure how long a server has waited

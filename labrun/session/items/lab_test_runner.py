@@ -29,7 +29,7 @@ from labrun.installation import pytest_internals
 from labrun.installation.code_origin import is_library
 from labrun.record import Record, cause_of, message_of
 from labrun.report.sections import Section, code_of, rows_of
-from labrun.report.stored_finding import BUSY_LOOP, LEAK, printed_warning, warning_of
+from labrun.report.stored_finding import LEAK, printed_warning, warning_of
 from labrun.run.evidence import complaints_of_labgob
 from labrun.run.trial_settings import LabTest
 from labrun.run.watchers.memory_limit import memory_limited
@@ -149,7 +149,7 @@ class LabTestRunner(ItemRunner):
         if result.rules and self.settings.paper != "off":
             self._warn_of_rules(result.rules)
         if result.seen.busy_loop:
-            self.warn(warning_of(BUSY_LOOP, shown(result.seen.busy_loop.message(result.source))))
+            self.warn(warning_of("busy loop", shown(result.seen.busy_loop.message(result.source))))
         if sleep := result.seen.locked_sleep:
             self.warn(warning_of("sleep with a lock held", shown(sleep.message(result.source))), counts=False)
         if not self.explained.warning:

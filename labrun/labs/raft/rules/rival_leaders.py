@@ -14,7 +14,7 @@ from typing import Any
 from labrpc import Request
 from labrun.labs.raft.model.message_fields import Vocabulary
 
-MAX_ANSWER_TIME = 0.05  # s for which requests wait for the answers. A Raft may hold its lock during a Call
+MAX_ANSWER_TIME = 0.1  # s for which requests wait for an answer. A Raft may hold its lock during a Call
 
 
 class RivalLeaders:
@@ -27,17 +27,16 @@ class RivalLeaders:
         self._vocabulary = Vocabulary()
         self._senders: dict[tuple[range, int], list[int]] = {}  # by group and term
         self._claimants: dict[tuple[range, int], set[int]] = {}  # the same, for the answers
-        self._questions: list[Any] = []  # the threads that ask
+        self._answers: list[Any] = []  # an Event for each of the last questions
 
     def see_request(self, request: Request, sender: int) -> None:
         """Called in the sender's thread, before the request leaves."""
         if term := self._leader_term(request):
             self._see_leader(sender, term)
         # The request of one leader would depose the other before it has answered.
-        for question in self._questions:
-            if question.is_alive():
-                question.join(MAX_ANSWER_TIME)
-        self._questions = []
+        for answered in self._answers:
+            if not answered.wait(MAX_ANSWER_TIME):
+                answered.set()  # no later request waits for it
 
     def _leader_term(self, request: Request) -> int | None:
         method = self._vocabulary.method_of(request)
@@ -48,17 +47,16 @@ class RivalLeaders:
         senders = self._senders.setdefault((group._numbers, term), [])
         if sender in senders:
             return
+        rivals = [*senders, sender] if senders and not self.harm else []
+        answers = {server: self._threading.Event() for server in rivals}
+        if answers:  # before the sender's other threads can find it among the `senders`, and pass without waiting
+            self._answers = list(answers.values())
         senders.append(sender)
-        if len(senders) == 1 or self.harm:
-            return
-        self._questions = [
-            self._threading.Thread(target=self._ask, args=(group, server), name="the lab's GetState", daemon=True)
-            for server in senders
-        ]
-        for question in self._questions:
-            question.start()
+        for server, answered in answers.items():
+            arguments = group, server, answered
+            self._threading.Thread(target=self._ask, args=arguments, name="the lab's GetState", daemon=True).start()
 
-    def _ask(self, group: Any, server: int) -> None:
+    def _ask(self, group: Any, server: int, answered: Any) -> None:
         rf = group.rafts[group._numbers.index(server)]
         match rf and rf.GetState():
             case (int() as term, True):
@@ -70,3 +68,4 @@ class RivalLeaders:
                         f"servers {one} and {other} both said that they lead term {term}, when the lab called GetState "
                         f"at {self._cluster.seconds():.3f} s (section 5.2, Figure 3, Election Safety)"
                     )
+        answered.set()

@@ -64,6 +64,14 @@ def test_warnings_of_labgob_about_one_line_share_an_entry() -> None:
     assert all(words in text for words in (", at my.py:7", "field a", "also: ", "field b"))
 
 
+@pytest.mark.parametrize(("kind", "is_offered"), [("needless election", True), ("sleep with a lock held", False)])
+def test_dismissal_is_offered_only_for_the_rules(kind: str, is_offered: bool) -> None:
+    part = replace(PARTS[0], rule_names=frozenset({"needless election"}))
+    record = record_of("TestX2A", 1, all_findings=(warning_of(kind, "it is odd"),))
+    entries = list(entries_of(WorkerOutcome(record), part, TESTS, 0))
+    assert ("lab: ignore" in "".join(Mistake(1, entries).report(80, 24))) == is_offered
+
+
 def test_list_calls_a_duty_a_liveness_check() -> None:
     warning = warning_of("slow duty", "server 1 starts no election")
     text = Machine(lambda *trial: {"all_findings": (warning,)}).text()

@@ -225,7 +225,7 @@ def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path, cap
         (grade,) = json.loads((out / "grades.json").read_text())["submissions"]
         (found,) = grade["hunted"]
         assert (grade["score"], found["part"], found["cause"], found["cost"]) == (score, "2A", "paper", 30 * cost)
-        assert [line for line in grade["look"] if line.startswith("2A: a scenario shows harm: servers ")]
+        assert [line for line in grade["look"] if line.startswith("2A: a scenario fails: servers ")]
     assert "def TestHunt2A(make_config):" in found["story"]
     assert found["story"].splitlines()[-1] in (out / "votes_twice/feedback.txt").read_text()
     capfd.readouterr()
