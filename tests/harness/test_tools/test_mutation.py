@@ -308,7 +308,6 @@ NEEDED = [
     ("InstallSnapshot | if index <= self.commitIndex", "never"),
     ("snapshotSender.send | if not (arrived", "without arrived"),
     ("InstallSnapshot | if index > self.lastIndex()", "always"),
-    ("followNewerTerm | self.persist()", "delete"),
     ("backUp | while", "without index > self.lastIncludedIndex"),
     ("backUp | if index", "without index > self.lastIncludedIndex"),
     ("InstallSnapshot | self.commitIndex = index", "delete"),
@@ -330,3 +329,12 @@ def test_hunt_finds_a_mistake(place: str, kind: str) -> None:
     mutant = find_mutant("raft", place, kind)
     with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
         assert hunt([f"--raft={copy.raft.place}", "-m2D", "--hunt=300x", "--seed=1"]).finding
+
+
+@pytest.mark.parametrize("seed", [1, 2, 3])
+def test_scenario_finds_a_term_that_is_not_saved(seed: int) -> None:
+    """Its messages show it only by chance, in one of five hunts. So this needs the fields, as --check records them."""
+    mutant = find_mutant("raft", "followNewerTerm | self.persist()", "delete")
+    with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
+        options = "-m2C", "-ksaves_a_term_without_a_vote", "--inspect", f"--seed={seed}"
+        assert "with no Save since it" in " ".join(hunt([f"--raft={copy.raft.place}", *options]).output.split())
