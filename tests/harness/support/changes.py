@@ -34,14 +34,14 @@ def pass_on_once(rf, args, reply, handle=Raft.AppendEntries):
     handle(rf, args, reply)
     with rf.mu:
         has_passed_on, rf.hasPassedOn = getattr(rf, "hasPassedOn", False), True
-    if not has_passed_on:
+    if not has_passed_on and (rf.me + 1) % len(rf.peers) != args.LeaderId:  # which would step down
         rf.peers[(rf.me + 1) % len(rf.peers)].Call("Raft.AppendEntries", args, type(reply)())
 
 
 Raft.AppendEntries = pass_on_once
 """
 )
-"""Correct, but each follower passes its first heartbeat on. So the messages suggest two leaders of one term."""
+"""Correct, but a follower passes its first heartbeat on to another. So the messages suggest two leaders of one term."""
 TWO_LEADERS = (
     PLAIN
     + """
