@@ -22,7 +22,7 @@ from support.raft_hunts import run_function
 from support.solutions import solutions
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps import finding, lab3
-from tools.traps.__main__ import PLANTED
+from tools.traps.measuring import PLANTED
 
 PLANS = {part: plan for lab in LABS for part, plan in hunts_of(lab).items()}
 HUNT = "-m2B", "--raft=myraft.py", "--hunt=1x", "--seed=1"

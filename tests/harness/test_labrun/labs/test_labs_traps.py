@@ -8,8 +8,8 @@ from conftest import REPOSITORY
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import write_raft
 from tools.traps import finding, lab2, lab3, lab4, reports
-from tools.traps.__main__ import HARMLESS, PLANTED, measure
 from tools.traps.known_misses import KNOWN_MISSES
+from tools.traps.measuring import HARMLESS, PLANTED, measure
 
 CORRECT = lab2.CORRECT | lab3.CORRECT | lab4.CORRECT
 SAMPLE = {(p.part, p.found_by): p for p in PLANTED.values() if not p.found_by.startswith("Test")}

@@ -27,7 +27,6 @@ from __future__ import annotations
 
 import argparse
 import multiprocessing
-import re
 import shlex
 import sys
 from collections import defaultdict
@@ -43,7 +42,7 @@ from labrun.report.trials_table import table
 from screens import HARNESS, Failure
 
 from ..mutation.changes import find_changes
-from .mutants import Score, hunk_of, repeat, run_briefly, score
+from .mutants import Score, first_failure, hunk_of, repeat, score
 from .pairs import draw_pairs, print_losses
 from .times import print_times
 
@@ -78,12 +77,6 @@ def draw_changes(option: str, solution: str, rng: Random) -> Iterator[Failure]:
     changes = [(file, change) for file, source in unchanged.changed_files().items() for change in find_changes(source)]
     for file, change in rng.sample(changes, len(changes)):
         yield replace(unchanged, hunks=(hunk_of(file, change.unchanged, change.edited),))
-
-
-def first_failure(change: Failure) -> Failure | None:
-    """Return a change with the command for its first failing test alone, or None if the tests pass."""
-    command = re.search(r"^pytest .*", run_briefly(change).screen, re.MULTILINE)
-    return replace(change, command=command[0]) if command else None
 
 
 def draw_failures(options: argparse.Namespace) -> None:

@@ -79,3 +79,9 @@ def score(failure: Failure) -> Score:
     quoted = (rf"\b{number} \| +{re.escape(code[:12])}" for number, code in changed_lines(hunk, source).items())
     shows_line = any(re.search(row, failure.screen) for row in quoted)
     return Score(shows_line or any(int(number) in span for number in named), shows_line)
+
+
+def first_failure(change: Failure) -> Failure | None:
+    """Return a change with the command for its first failing test alone, or None if the tests pass."""
+    command = re.search(r"^pytest .*", run_briefly(change).screen, re.MULTILINE)
+    return replace(change, command=command[0]) if command else None

@@ -16,7 +16,7 @@ from support.paths import SOLUTIONS
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps import finding, lab2
-from tools.traps.__main__ import PLANTED
+from tools.traps.measuring import PLANTED
 
 SWEEPS = [
     "installs_a_snapshot_in_any_state",

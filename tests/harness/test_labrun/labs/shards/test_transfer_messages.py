@@ -13,7 +13,7 @@ from labrun.hunt.written import Subject
 from labrun.labs.shards.scenarios.transfer_messages import SUBJECT
 from support.paths import SOLUTIONS
 from tools.traps import finding, lab4
-from tools.traps.__main__ import PLANTED
+from tools.traps.measuring import PLANTED
 from tools.traps.services import write
 from tools.traps.services.sharded_designs import designs
 

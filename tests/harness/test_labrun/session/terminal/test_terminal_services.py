@@ -9,8 +9,8 @@ from labrun.hunt.execute import Outcome, execute
 from labrun.hunt.printing import as_test
 from labrun.labs import lab_of_part
 from support.paths import copy_sources
-from tools.traps.__main__ import PLANTED
 from tools.traps.finding import target_for
+from tools.traps.measuring import PLANTED
 
 
 @pytest.fixture
