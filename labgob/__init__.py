@@ -30,12 +30,23 @@ from typing import Any, BinaryIO
 
 import msgspec
 
-from labgob.annotations import check_field_names, dataclass_in, field_types, name_of
+from labgob.annotations import check_field_names, field_types, name_of
+from labgob.by_parts import decode_record
 from labgob.decode_check import check_decoded
 from labgob.error_messages import describe_undecodable, describe_unencodable
 from labgob.errors import LabgobError, LabgobWarning
 from labgob.headers import read_header, write_header, written_type
-from labgob.packing import ZERO_TYPES, encoder, pack_alone, pack_saved, register, registered, struct_packer
+from labgob.packing import (
+    encoder,
+    has_own_layout,
+    pack_alone,
+    pack_by_name,
+    pack_saved,
+    register,
+    registered,
+    struct_packer,
+)
+from labgob.records import ZERO_TYPES, Field, record_in_field, sent_fields, type_as_text
 from labgob.unpacking import (
     UNDECODABLE,
     convert,
@@ -48,8 +59,9 @@ from labgob.unpacking import (
 )
 
 __all__ = [
-    "LabDecoder", "LabEncoder", "LabgobError", "LabgobWarning", "NewDecoder", "NewEncoder", "Register", "RegisterName",
-    "dataclass_in", "decode", "decode_plain", "encode", "field_types", "fill", "plain_decoder", "zero",
+    "Field", "LabDecoder", "LabEncoder", "LabgobError", "LabgobWarning", "NewDecoder", "NewEncoder", "Register",
+    "RegisterName", "decode", "decode_plain", "encode", "field_types", "fill", "plain_decoder", "record_in_field",
+    "sent_fields", "type_as_text", "zero",
 ]  # fmt: skip
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
@@ -128,7 +140,7 @@ class LabDecoder:
 
 
 def Register(T: type) -> None:
-    """Allow instances of the dataclass `T` in fields typed `Any`. They travel under the name `module.T`."""
+    """Allow the dataclass `T` in fields typed `Any` and in unions. It travels under the name `module.T`."""
     RegisterName(f"{T.__module__}.{T.__qualname__}", T)
 
 
@@ -157,15 +169,22 @@ on_decode: Callable[[Any, int], None] | None = None
 """Called before data is decoded, with the instance that will be filled, or None, and the size in bytes."""
 
 
-def encode(value: Any) -> bytes:
-    """Encode one value, without the length that LabEncoder writes before it. Raises LabgobError."""
+def encode(value: Any, *, by_name: bool = False) -> bytes:
+    """Encode one value, without the length that LabEncoder writes before it. Raises LabgobError.
+
+    `by_name` is for messages: then even a NamedTuple has the names of its fields, so that tools can read them.
+    """
     if before_encode is not None:
         before_encode()
     kind: Any = type(value)
     try:
-        data = encoder.encode(
-            struct_packer(kind).pack(value) if hasattr(kind, "__dataclass_fields__") else pack_alone(value)
-        )
+        if hasattr(kind, "__dataclass_fields__"):
+            packed = struct_packer(kind).pack(value)
+        elif by_name and has_own_layout(kind):
+            packed = pack_by_name(value)
+        else:
+            packed = pack_alone(value)
+        data = encoder.encode(packed)
     except _UNENCODABLE as e:
         raise LabgobError(describe_unencodable(value, e)) from None
     if on_encode is not None:
@@ -173,11 +192,13 @@ def encode(value: Any) -> bytes:
     return data
 
 
-def decode(data: bytes, T: Any) -> Any:
-    """Decode one value as a new object of type `T`. Raises LabgobError."""
+def decode(data: bytes, T: Any, *, by_name: bool = False) -> Any:
+    """Decode one value as a new object of type `T`. `by_name` must be as in `encode`. Raises LabgobError."""
     if on_decode is not None:
         on_decode(None, len(data))
     try:
+        if by_name and not hasattr(T, "__dataclass_fields__") and has_own_layout(T):
+            return decode_record(T, decoder, data, by_name=True)
         try:
             return decoder(T)(data)
         except msgspec.ValidationError:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import annotationlib
 import dataclasses
 import functools
+import re
 import sys
 import types
 import typing
@@ -35,6 +37,12 @@ def field_types(T: Any) -> dict[str, Any]:
             f"labgob: a field of {name_of(cls)} is annotated with an unknown name: {e}. "
             "Define or import it at the top of the module, and not under `if TYPE_CHECKING`"
         ) from None
+    except TypeError:  # as for `Config: Config | None = None`, which means `None | None`
+        texts = annotationlib.get_annotations(cls, format=annotationlib.Format.STRING)
+        for name in texts:
+            if name in vars(cls) and name in re.findall(r"(?<![\w.])\w+", " ".join(texts.values())):
+                raise _hidden_type(cls, name) from None
+        raise
     arguments = dict(zip(getattr(cls, "__parameters__", ()), typing.get_args(T), strict=False))
     return {name: _substitute(hint, arguments) for name, hint in hints.items()} if arguments else hints
 
@@ -50,10 +58,14 @@ def check_field_names(cls: Any) -> None:
         is_global = field.name in vars(sys.modules.get(cls.__module__, cls))
         is_none = is_global and field.type is types.NoneType  # as `Role: Optional[Role] = None` becomes
         if is_none or any(hint is field or (is_global and hint is field.default) for hint in hints):
-            raise LabgobError(
-                f"labgob: the field {field.name} of {name_of(cls)} hides the type of the same name: rename the field, "
-                "or begin the file with `from __future__ import annotations`"
-            )
+            raise _hidden_type(cls, field.name)
+
+
+def _hidden_type(cls: type, field: str) -> LabgobError:
+    return LabgobError(
+        f"labgob: the field {field} of {name_of(cls)} hides the type of the same name: rename the field, "
+        "or begin the file with `from __future__ import annotations`"
+    )
 
 
 def _substitute(hint: Any, arguments: dict[Any, Any]) -> Any:
@@ -71,33 +83,57 @@ def kind_of(hint: Any) -> Any:
 
 
 def without_names(hint: Any) -> Any:
-    """Return the type that a NewType, a `type` alias, a bound type variable or `Final[...]` stands for."""
+    """Return the type that a NewType, a `type` alias, a bound type variable or `Final[...]` stands for.
+
+    An alias that contains itself stands for Any.
+    """
     kind = typing.get_origin(hint) or hint
     if isinstance(kind, typing.NewType):
         return without_names(kind.__supertype__)
     if isinstance(kind, typing.TypeVar) and kind.__bound__:
         return without_names(kind.__bound__)
-    if kind is typing.Final and typing.get_args(hint):
+    if kind in (typing.Final, typing.Annotated) and typing.get_args(hint):
         return without_names(typing.get_args(hint)[0])
     if isinstance(kind, typing.TypeAliasType):
+        if _is_recursive(kind):
+            return Any
         return without_names(kind.__value__[typing.get_args(hint)] if typing.get_args(hint) else kind.__value__)
     return hint
+
+
+def _is_recursive(hint: Any, *outer: Any) -> bool:
+    """Return whether the aliases in an annotation lead in a circle."""
+    kind = typing.get_origin(hint) or hint
+    if not isinstance(kind, typing.TypeAliasType):
+        return any(_is_recursive(argument, *outer) for argument in typing.get_args(hint))
+    return kind in outer or _is_recursive(kind.__value__, *outer, kind)
+
+
+def is_interface(annotation: Any) -> bool:
+    """Return whether the values of a type travel with their classes, as in a field typed Any, although it names them.
+
+    That holds for a union of dataclasses, such as `Put | Append`, and for a `type` alias that contains itself.
+    """
+    hint = without_names(annotation)
+    if hint is Any:
+        return _is_recursive(annotation)
+    kinds = [kind_of(arm) for arm in arms_of(hint)]
+    records = [kind for kind in kinds if dataclasses.is_dataclass(kind)]
+    return len(records) > 1 or bool(records and (dict in kinds or frozendict in kinds))
+
+
+def arms_of(annotation: Any) -> list[Any]:
+    """Return the alternatives of a union, or else the annotation itself."""
+    hint = without_names(annotation)
+    if isinstance(hint, types.UnionType):
+        return [arm for argument in typing.get_args(hint) for arm in arms_of(argument)]
+    return [hint]
 
 
 def without_none(hint: Any) -> Any:
     """Return `T` for `T | None`, and any other annotation unchanged."""
     arms = [arm for arm in typing.get_args(hint) if arm is not type(None)]
     return arms[0] if isinstance(hint, types.UnionType) and len(arms) == 1 else hint
-
-
-def dataclass_in(annotation: Any, *outer: Any) -> type | None:
-    """Return the dataclass in an annotation, such as Entry in `list[Entry]`, or None."""
-    hint = without_names(annotation)
-    kind = typing.get_origin(hint) or hint
-    if isinstance(kind, type) and dataclasses.is_dataclass(kind):
-        return kind
-    inner = () if hint in outer else typing.get_args(hint)  # a `type` alias may contain itself
-    return next(filter(None, (dataclass_in(arm, *outer, hint) for arm in inner)), None)
 
 
 def is_foreign(T: Any) -> bool:

@@ -7,11 +7,12 @@ import re
 from collections import Counter
 from typing import Any
 
-from labgob.annotations import dataclass_in, name_of
+from labgob.annotations import name_of
 from labgob.errors import warn_of_change
 from labgob.headers import checksum, written_type
+from labgob.records import record_in
 from labgob.unpacking import decode_plain
-from labgob.value_types import CONTAINERS, SCALARS, ValueType, is_bare
+from labgob.value_types import CONTAINERS, MAPS, SCALARS, ValueType, is_bare
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -20,7 +21,7 @@ _PLAIN_NAMES = {"Any", "None", *(cls.__name__ for cls in (*SCALARS, *CONTAINERS)
 
 def check_decoded(value: Any, target: Any, data: bytes, of_type: int) -> None:
     """Check the result of decoding `data` as the type `target`. `of_type` is the checksum in its header, or 0."""
-    if not of_type and dataclass_in(target) is None:
+    if not of_type and record_in(target) is None:
         return
     decoded = ValueType(value)
     if checksum(decoded.annotation) == of_type:
@@ -62,7 +63,7 @@ def _find_unrelated(value: Any, sent: Any) -> type | None:
     if isinstance(sent, dict) and dataclasses.is_dataclass(value):
         is_unrelated = sent and sent.keys().isdisjoint(value.__dataclass_fields__)
         return type(value) if is_unrelated else None
-    if isinstance(sent, dict) and isinstance(value, dict):
+    if isinstance(sent, dict) and isinstance(value, MAPS):
         return _find_unrelated(list(value.values()), list(sent.values()))
     if isinstance(sent, (list, tuple)) and isinstance(value, (list, tuple)):
         return next(filter(None, map(_find_unrelated, value, sent)), None)

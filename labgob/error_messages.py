@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import dataclasses
 import enum
-import re
 import typing
 from collections.abc import Iterator
 from typing import Any, NamedTuple
 
-from labgob.annotations import field_types, is_foreign, is_named_tuple, name_of, without_none
-from labgob.packing import encoder, pack_value, packer, registered, same, struct_packer
-from labgob.value_types import CONTAINERS, ValueType
+from labgob.annotations import field_types, is_interface, is_named_tuple, name_of, without_none
+from labgob.packing import UnknownType, encoder, pack_value, packer, registered, same
+from labgob.records import is_record, sent_fields
+from labgob.value_types import CONTAINERS, MAPS, ValueType
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -44,7 +44,12 @@ def describe_unencodable(value: Any, error: Exception) -> str:
     path, part, of_field, is_in_bare_list = _find_unencodable(value, "$", None, value)
     remedy = "" if dataclasses.is_dataclass(part) else ": use a dataclass, or lists and plain values"
     problem = f"holds {name_of(type(part))}, which no message can carry{remedy} ({error})"
-    if isinstance(error, OverflowError):
+    if isinstance(error, UnknownType):
+        problem = f"has the type `{name_of(error.hint)}`, which labgob does not know"
+        problem += f": write `{advice}` there" if (advice := ValueType(part).advice) else ""
+    elif isinstance(part, sentinel):
+        problem = f"holds the sentinel {part.__name__}, which no message can carry: use None or a string"
+    elif isinstance(error, OverflowError):
         problem = "holds an int of more than 64 bits: use a smaller one, or give the field the type `Any`"
     elif is_in_bare_list:
         advice = ValueType(of_field).advice
@@ -68,8 +73,6 @@ def describe_undecodable(T: Any, error: Exception, path: str = "$") -> str:
         text = f"Python's stack is full: does the value nest more than {MAX_DEPTH} deep?"
     if "`InitVar`" in text:
         text += ": pass this value to a function that creates the message"
-    if found := re.search(r"Expected `(?:collections\.)?(OrderedDict|defaultdict|Counter|deque)`, got `(\w+)`", text):
-        text = text.replace(found[0], f"{found[0]}: write `{found[2]}` in place of `{found[1]}`, and convert it")
     problem, _, place = text.partition(" - at `")
     for json_name, python_name in PYTHON_NAMES.items():
         problem = problem.replace(json_name, python_name)
@@ -106,10 +109,9 @@ def _describe_nesting(chain: list[tuple[str, Any]]) -> str:
 def _parts_of(value: Any) -> Iterator[tuple[str, Any]]:
     """The fields or items of a value that are sent, each with its step in a path."""
     kind: Any = type(value)
-    if hasattr(kind, "__dataclass_fields__") or is_foreign(kind):
-        names = (name for name in field_types(kind) if not name.startswith("_"))
-        yield from ((f".{name}", getattr(value, name, None)) for name in names)
-    elif isinstance(value, dict):
+    if is_record(kind):
+        yield from ((f".{field.name}", getattr(value, field.name, None)) for field in sent_fields(kind))
+    elif isinstance(value, MAPS):
         yield from ((f"[{key!r}]", part) for key, part in value.items())
     elif isinstance(value, CONTAINERS):
         yield from ((f"[{i}]", part) for i, part in enumerate(value))
@@ -117,16 +119,17 @@ def _parts_of(value: Any) -> Iterator[tuple[str, Any]]:
 
 def _find_unencodable(value: Any, path: str, hint: Any, of_field: Any) -> _Unencodable:
     """Find the first part of a value that cannot be encoded. `hint` is the annotation of `value`, or None."""
-    hint = without_none(hint)
+    hint = Any if is_interface(hint) else without_none(hint)
     arguments = [argument for argument in typing.get_args(hint) if argument is not ...]
     of_element = None if hint is None else (arguments or [Any])[-1]
     parts: list[tuple[str, Any, Any]] = []
-    if dataclasses.is_dataclass(value) and not isinstance(value, type):
-        hints = field_types(type(value))
-        parts = [(f"{path}.{name}", getattr(value, name), hints[name]) for name in struct_packer(type(value)).public]
-    elif hint is Any and type(value) not in (list, tuple, dict, set):
+    kind: Any = type(value)
+    if hint is Any and not dataclasses.is_dataclass(kind) and kind not in (list, tuple, set, *MAPS):
         return _Unencodable(path, value, of_field)
-    elif isinstance(value, dict):
+    if is_record(kind):
+        for field in sent_fields(kind):
+            parts.append((f"{path}.{field.name}", getattr(value, field.name), field_types(kind).get(field.name, Any)))
+    elif isinstance(value, MAPS):
         parts = [(f"{path}[{key!r}]", part, of_element) for key, part in value.items()]
     elif isinstance(value, (list, tuple, set)):
         parts = [(f"{path}[{i}]", part, of_element) for i, part in enumerate(value)]
@@ -135,11 +138,9 @@ def _find_unencodable(value: Any, path: str, hint: Any, of_field: Any) -> _Unenc
             pack = pack_value if of_part is None else packer(of_part) or same
             encoder.encode(pack(part))
         except TypeError, ValueError, OverflowError:
-            is_entry = dataclasses.is_dataclass(part) or is_named_tuple(type(part)) or is_foreign(type(part))
-            if hint is list and is_entry and type(part) not in registered.values():
+            if hint is list and is_record(type(part)) and type(part) not in registered.values():
                 return _Unencodable(path, part, of_field, is_in_bare_list=True)
-            is_field = dataclasses.is_dataclass(value) or is_named_tuple(type(value))
-            return _find_unencodable(part, where, of_part, part if is_field else of_field)
+            return _find_unencodable(part, where, of_part, part if is_record(kind) else of_field)
         except RecursionError:
             return _Unencodable(where, part, of_field)
     return _Unencodable(path, value, of_field)

@@ -18,9 +18,9 @@ from typing import Any
 
 import msgspec
 
-from labgob.annotations import field_types, is_named_tuple, kind_of, without_names
+from labgob.annotations import arms_of, field_types, is_interface, is_named_tuple, kind_of
 from labgob.errors import warn_of_change
-from labgob.value_types import CONTAINERS, SCALARS, TEXT_MODULES, ValueType, base_of
+from labgob.value_types import CONTAINERS, MAPS, SCALARS, ValueType, base_of, is_text, values_in
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -34,6 +34,7 @@ class _Place:
         self._arms = _arms_of(hint)
         self._is_key = is_key
         self.is_open = any(arm in OPEN_TYPES or isinstance(arm, typing.TypeVar) for arm in self._arms)
+        self.is_open |= is_interface(hint)
         if self.is_open and is_key:  # keys travel without their types
             self.is_open = False
             self._arms = [*SCALARS, tuple]
@@ -78,7 +79,7 @@ class _Place:
         if arm is None and not self._is_refused(cls):
             return False
         arguments = [argument for argument in typing.get_args(arm) if argument is not ...]
-        if kind_of(arm) is dict:
+        if kind_of(arm) in MAPS:
             key, item = arguments or (Any, Any)
             self._inner[cls] = [_Place(key, is_key=True), _Place(item)]
         elif kind_of(arm) in CONTAINERS:
@@ -97,8 +98,8 @@ class _Place:
         """Look at the items of all containers together, so that a long log needs no loop in Python."""
         places = self._inner[cls]
         columns: Iterable[Iterable[Any]]
-        if issubclass(cls, dict):
-            columns = chain.from_iterable(containers), chain.from_iterable(map(dict.values, containers))
+        if issubclass(cls, MAPS):
+            columns = chain.from_iterable(containers), values_in(containers)
         elif len(places) == 1:
             columns = [chain.from_iterable(containers)]
         else:
@@ -112,16 +113,11 @@ class _Place:
 
 
 def _arms_of(hint: Any) -> list[Any]:
-    """Return the alternatives of an annotation: those of a union, or the annotation itself."""
-    hint = without_names(hint)
-    origin = typing.get_origin(hint)
-    if origin in (typing.Union, types.UnionType):
-        return [arm for argument in typing.get_args(hint) for arm in _arms_of(argument)]
-    if origin is typing.Literal:
-        return list(map(type, typing.get_args(hint)))
-    if origin is typing.Annotated:
-        return _arms_of(typing.get_args(hint)[0])
-    return [hint]
+    """Return the alternatives of an annotation. Those of a Literal are the classes of its values."""
+    arms: list[Any] = []
+    for arm in arms_of(hint):
+        arms += map(type, typing.get_args(arm)) if typing.get_origin(arm) is typing.Literal else [arm]
+    return arms
 
 
 def _fits(cls: type, arm: Any) -> bool:
@@ -139,12 +135,12 @@ def _family_of(cls: type) -> type:
     if is_named_tuple(cls):
         return tuple
     base = base_of(cls)
-    relatives: dict[type, type] = {frozenset: set, int: float, memoryview: bytes}
+    relatives: dict[type, type] = {frozenset: set, frozendict: dict, int: float, memoryview: bytes}
     return relatives.get(base, base)
 
 
 def _is_made_from_scalar(arm: Any) -> bool:
-    return isinstance(arm, enum.EnumType) or getattr(arm, "__module__", "") in TEXT_MODULES
+    return isinstance(arm, enum.EnumType) or is_text(arm)
 
 
 class FieldCheck:

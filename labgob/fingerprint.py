@@ -123,6 +123,8 @@ class Fingerprint:
         if cls is dict:
             keys, items = self._record_items(value), self._record_items(value.values())
             return dict(zip(self.add(keys, depth), self.add(items, depth), strict=True))
+        if cls is frozendict:
+            return frozendict(zip(self.add(list(value), depth), self.add(list(value.values()), depth), strict=True))
         if cls is tuple or is_named_tuple(cls):
             return tuple.__new__(cls, self.add(list(value), depth))
         if isinstance(value, enum.Enum) and type(value.value) in _IMMUTABLE:

@@ -20,20 +20,40 @@ from typing import Any
 import msgspec
 from msgspec.msgpack import Ext
 
-from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, name_of, without_names, without_none
+from labgob.annotations import (
+    field_types,
+    is_foreign,
+    is_interface,
+    is_named_tuple,
+    kind_of,
+    name_of,
+    without_names,
+    without_none,
+)
 from labgob.errors import LabgobWarning, warn, warn_of_change
 from labgob.field_check import OPEN_TYPES, field_check, warn_of_field
 from labgob.long_lists import BlockCache
-from labgob.value_types import CONTAINERS, SCALARS, Description, ValueType, base_of, describe, is_bare
+from labgob.records import is_zero, sent_fields
+from labgob.value_types import (
+    ARRAYS,
+    CONTAINERS,
+    MAPS,
+    SCALARS,
+    Description,
+    ValueType,
+    base_of,
+    describe,
+    is_bare,
+    is_simple,
+    values_in,
+)
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
-ZERO_TYPES = (bool, int, float, str, bytes, list, tuple, dict, set, frozenset, type(None))
 _PLAIN = frozenset({type(None), bool, float, str, bytes})
-_ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
-TUPLE, SET, DICT, BIG_INT, STRUCT = range(1, 6)  # msgpack's codes for types that it does not have itself
+TUPLE, SET, DICT, BIG_INT, STRUCT, FROZEN_DICT = range(1, 7)  # msgpack's codes for types that it does not have itself
 
-type Field = tuple[str, type | None, type | None, Callable[[Any], Any]]
+type FieldPacker = tuple[str, type | None, type | None, Callable[[Any], Any]]
 """A field to send: its name, the type of its default if that is a zero value, a class that it sends as it is,
 and its packer for all other values."""
 
@@ -61,19 +81,19 @@ class StructPacker:
         self.T = T
         self.cls = cls = typing.get_origin(T) or T
         names = [f.name for f in dataclasses.fields(cls)]
-        self.public = [name for name in names if not name.startswith("_")]
+        self.public = [field.name for field in sent_fields(cls)]
         self._declared = frozenset(names)
         # An instance whose __dict__ has this length holds no other attributes than the fields to send.
         self._length = len(names) if len(self.public) == len(names) else -1
         self._has_dict = cls.__dictoffset__ != 0  # not with slots
-        self._fields: list[Field] = []
+        self._fields: list[FieldPacker] = []
         self._undeclared: set[str] = set()  # attributes that were warned about
         if T is not cls:
             self._undeclared = struct_packer(cls)._undeclared  # `Entry` has the warnings for `Entry[int]`
             return
         _warn_if_private(cls, names)
 
-    def _find_fields(self) -> list[Field]:
+    def _find_fields(self) -> list[FieldPacker]:
         """Compute `_fields`. That waits for the first use, because a dataclass may contain itself.
 
         A cached_property would slow down every access to this object, and so the packing of a log.
@@ -151,10 +171,6 @@ def _warn_if_private(cls: type, names: list[str]) -> None:
             warn(LabgobWarning(message, "private", cls.__name__, name))
 
 
-def is_zero(value: Any) -> bool:
-    return not value and type(value) in ZERO_TYPES
-
-
 @functools.lru_cache(maxsize=256)  # bounded, because each trial loads new classes
 def struct_packer(T: Any) -> StructPacker:
     return StructPacker(T)
@@ -165,7 +181,7 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
     """Return the function that packs values with this annotation, or None if msgspec can encode them as they are."""
     hint = without_names(without_none(without_names(hint)))  # each packer accepts None
     kind = kind_of(hint)
-    if kind in OPEN_TYPES:
+    if kind in OPEN_TYPES or is_interface(hint):
         return _pack_any
     if isinstance(kind, type) and dataclasses.is_dataclass(kind):
         return struct_packer(hint).pack
@@ -176,20 +192,37 @@ def packer(hint: Any) -> Callable[[Any], Any] | None:
     if is_foreign(kind):
         return functools.partial(_pack_foreign, hint)
     if kind in (typing.Union, types.UnionType):
-        if Any in typing.get_args(hint):
+        if Any in map(without_names, typing.get_args(hint)):
             return _pack_any
         return functools.partial(_pack_union, hint) if any(map(packer, typing.get_args(hint))) else None
-    if kind in _ARRAYS:
+    if kind in ARRAYS:
         packers = [packer(arm) for arm in typing.get_args(hint) or [Any] if arm is not ...]
         if not any(packers):
             return None
         if len(packers) == 1:
             return _array_packer(packers[0] or same)
         return _row_packer([pack or same for pack in packers])
-    if kind is dict:
+    if kind in MAPS:
         _, item = typing.get_args(hint) or (Any, Any)
         return functools.partial(_pack_dict, packer(item))
-    return None
+    if is_simple(kind) or kind in (None, typing.Literal) or isinstance(hint, typing.TypeVar):
+        return None
+    return functools.partial(_refuse, hint)
+
+
+class UnknownType(TypeError):
+    """A value has an annotation that labgob does not know."""
+
+    def __init__(self, hint: Any) -> None:
+        super().__init__(f"the type `{name_of(hint)}` is not supported")
+        self.hint = hint
+
+
+def _refuse(hint: Any, value: Any) -> None:
+    """msgspec would accept some such values, and decode their parts without their classes."""
+    if value is not None:
+        encoder.encode(pack_value(value))  # a value that cannot be sent with any type gets the plainer error
+        raise UnknownType(hint)
 
 
 def _row_packer(packers: list[Callable[[Any], Any]]) -> Callable[[Any], Any]:
@@ -204,7 +237,7 @@ def _row_packer(packers: list[Callable[[Any], Any]]) -> Callable[[Any], Any]:
 
 
 def _pack_dict(pack_item: Callable[[Any], Any] | None, value: Any) -> Any:
-    if not isinstance(value, dict):
+    if not isinstance(value, MAPS):
         return value
     if pack_item is None:
         return dict(value)
@@ -215,7 +248,7 @@ def _pack_union(hint: Any, value: Any) -> Any:
     """Pack a value as its arm of a union demands."""
     for arm in typing.get_args(hint):
         kind = kind_of(arm)
-        accepted = (set, frozenset) if kind in (set, frozenset) else kind
+        accepted = next((family for family in ((set, frozenset), MAPS) if kind in family), kind)
         if kind in CONTAINERS and isinstance(value, accepted):
             try:
                 return (packer(arm) or same)(value)
@@ -233,7 +266,7 @@ def _array_packer(pack: Callable[[Any], Any]) -> Callable[[Any], Any]:
     def pack_array(value: Any) -> Any:
         if type(value) is list:
             return block_cache.pack(pack_each, value)
-        return pack_each(value) if isinstance(value, _ARRAYS) else value
+        return pack_each(value) if isinstance(value, ARRAYS) else value
 
     return pack_array
 
@@ -258,17 +291,16 @@ def _pack_foreign(T: Any, value: Any) -> Any:
 @functools.lru_cache(maxsize=256)
 def _item_packers(T: Any) -> dict[str, Callable[[Any], Any]]:
     """The packer of each item of a NamedTuple or TypedDict, or of a class of attrs or msgspec, by name."""
-    cls, hints = typing.get_origin(T) or T, field_types(T)
+    cls = typing.get_origin(T) or T
     if of_attrs := [field.name for field in getattr(cls, "__attrs_attrs__", ())]:
         _warn_if_private(cls, of_attrs)
-    names = of_attrs or getattr(cls, "_fields", hints)
-    return {name: _field_packer(T, name)[1] for name in names}
+    return {field.name: _field_packer(T, field.name)[1] for field in sent_fields(cls)}
 
 
 def _pack_items(T: Any, value: Any) -> Any:
     """Pack a value whose annotation is the NamedTuple or TypedDict `T`."""
     packers = _item_packers(T)
-    if isinstance(value, dict):
+    if isinstance(value, MAPS):
         if typing.is_typeddict(kind_of(T)) and (undeclared := value.keys() - packers.keys()):
             key = min(map(repr, undeclared))
             warn_of_change(f"{name_of(T)} does not declare the key {key}, so it does not arrive: declare it")
@@ -289,15 +321,34 @@ def pack_value(value: Any) -> Any:
         return value
     if hasattr(kind, "__dataclass_fields__"):
         return struct_packer(kind).pack(value)
-    if kind in _ARRAYS:
+    if kind in ARRAYS:
         return [pack_value(v) for v in value]
-    if kind is dict:
+    if kind in MAPS:
         return {k: pack_value(v) for k, v in value.items()}
     if is_foreign(kind):
         return (packer(kind) or same)(value)
     if base_of(kind) in CONTAINERS:
         return _pack_subclass(value)
-    return _pack_items(kind, value) if is_named_tuple(kind) else value
+    if is_named_tuple(kind):
+        return _pack_items(kind, value)
+    if is_simple(kind) or base_of(kind) in SCALARS:
+        return value
+    raise _unsupported(kind)
+
+
+def pack_by_name(value: Any) -> dict[str, Any]:
+    """Pack a value for which `has_own_layout` holds, with the names of its fields."""
+    kind: Any = type(value)
+    return {name: pack(getattr(value, name)) for name, pack in _item_packers(kind).items()}
+
+
+def has_own_layout(cls: Any) -> bool:
+    """Return whether msgspec may encode the fields of a class by position, or under other names."""
+    return is_named_tuple(cls) or (isinstance(cls, type) and issubclass(cls, msgspec.Struct))
+
+
+def _unsupported(kind: type) -> TypeError:
+    return TypeError(f"objects of type {kind.__name__} are not supported")
 
 
 def _pack_subclass(value: Any) -> Any:
@@ -321,14 +372,13 @@ def _check_fields(values: list[Any]) -> None:
             continue
         instances: list[Any] = [value for value in values if type(value) is cls]
         if dataclasses.is_dataclass(cls):
-            for field in dataclasses.fields(cls):
+            for field in sent_fields(cls):
                 column = [getattr(instance, field.name, None) for instance in instances]
-                if not field.name.startswith("_"):
-                    field_check(cls, field.name).check_unpacked(column)
-                    _check_fields(column)
-        elif issubclass(cls, dict):
-            _check_fields(list(chain.from_iterable(map(dict.values, instances))))
-        elif issubclass(cls, _ARRAYS):
+                field_check(cls, field.name).check_unpacked(column)
+                _check_fields(column)
+        elif issubclass(cls, MAPS):
+            _check_fields(list(values_in(instances)))
+        elif issubclass(cls, ARRAYS):
             _check_fields(list(chain.from_iterable(instances)))
 
 
@@ -339,7 +389,7 @@ def _has_bare_field(hint: Any, *outer: Any) -> bool:
     has_fields = hasattr(hint, "__dataclass_fields__") or is_named_tuple(hint)
     fields = field_types(hint).values() if has_fields else ()
     inner = (*fields, *typing.get_args(hint))
-    return any(map(is_bare, fields)) or any(_has_bare_field(part, *outer, hint) for part in inner)
+    return is_interface(hint) or any(map(is_bare, fields)) or any(_has_bare_field(part, *outer, hint) for part in inner)
 
 
 def pack_saved(value: Any) -> tuple[Any, Description | None]:
@@ -406,13 +456,15 @@ def _pack_any(value: Any) -> Any:
         if all(map(_is_plain, value)):
             return {k: _pack_any(v) for k, v in value.items()}
         return _ext(DICT, [[_pack_any(k), _pack_any(v)] for k, v in value.items()])
+    if kind is frozendict:
+        return _ext(FROZEN_DICT, _pack_any(dict(value)))
     if kind is tuple:
         return _ext(TUPLE, [_pack_any(v) for v in value])
     if kind is set:
         return _ext(SET, [_pack_any(v) for v in value])
     if hasattr(kind, "__dataclass_fields__"):
-        raise TypeError(f"a dataclass in a field typed Any must be registered: labgob.Register({kind.__name__})")
-    raise TypeError(f"objects of type {kind.__name__} are not supported")
+        raise TypeError(f"a dataclass in an Any or in a union must be registered: labgob.Register({kind.__name__})")
+    raise _unsupported(kind)
 
 
 _pack_list_of_any = _array_packer(_pack_any)

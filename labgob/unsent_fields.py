@@ -12,23 +12,22 @@ import typing
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from labgob.annotations import field_types, is_foreign, is_named_tuple, kind_of, without_names
+from labgob.annotations import field_types, is_foreign, kind_of, without_names
+from labgob.records import is_record
+from labgob.value_types import ARRAYS, MAPS
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
 _set_attribute = object.__setattr__  # also for frozen classes
 
 
-def may_hold_dataclass(annotation: Any, *outer: Any) -> bool:
+def may_hold_dataclass(annotation: Any) -> bool:
     """Return whether a decoded value may need `complete`. A dataclass in an `Any` is completed when it is unpacked."""
     hint = without_names(annotation)
     kind = kind_of(hint)
-    if dataclasses.is_dataclass(kind) or is_named_tuple(kind) or is_foreign(kind) or typing.is_typeddict(kind):
+    if is_record(kind) or isinstance(hint, typing.TypeVar):
         return True
-    if isinstance(hint, typing.TypeVar):
-        return True
-    inner = () if hint in outer or kind is typing.ClassVar else typing.get_args(hint)  # an alias may contain itself
-    return any(may_hold_dataclass(arm, *outer, hint) for arm in inner)
+    return kind is not typing.ClassVar and any(map(may_hold_dataclass, typing.get_args(hint)))
 
 
 def complete(values: Iterable[Any]) -> None:
@@ -51,10 +50,10 @@ def _plan(cls: Any) -> tuple[dict[str, Any], int, Callable[[Any], Iterable[Any]]
     The result has three items: the defaults of the fields in the instance's `__dict__`, in the constructor's order; the
     length of a `__dict__` that needs no change, or -1; and a function that returns the parts to look into, or None.
     """
-    if issubclass(cls, (list, tuple, set, frozenset)):
+    if issubclass(cls, ARRAYS):
         return {}, -1, iter
-    if cls is dict:
-        return {}, -1, dict.items
+    if cls in MAPS:
+        return {}, -1, cls.items
     if is_foreign(cls):
         return {}, -1, _getter(cls, field_types(cls))
     if not dataclasses.is_dataclass(cls):

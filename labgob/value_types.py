@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
-import dataclasses
 import enum
 import functools
 import operator
 import typing
-from collections.abc import Collection
+from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 from typing import Any, NamedTuple
 
-from labgob.annotations import is_foreign, is_named_tuple, kind_of, without_names
+from labgob.annotations import is_named_tuple, kind_of, without_names
+from labgob.records import is_record
 
-CONTAINERS = (list, tuple, dict, set, frozenset)
+MAPS = (dict, frozendict)
+ARRAYS = (list, tuple, set, frozenset)  # a field typed as one of them accepts the others
+CONTAINERS = (*ARRAYS, *MAPS)
 SCALARS = frozenset({type(None), bool, int, float, str, bytes})
-TEXT_MODULES = ("datetime", "decimal", "uuid")  # msgspec encodes their classes as text, and needs the type to decode it
+_OTHER_SIMPLE = (bytearray, memoryview)
+_TEXT_MODULES = ("datetime", "decimal", "uuid")
 MAX_FIXED_LENGTH = 8  # of tuples whose positions get a type each
 
 
@@ -63,8 +66,8 @@ class ValueType:
         items: list[Any] = []
         for container in containers:
             items += container
-        if kind is dict:
-            values = list(chain.from_iterable(map(dict.values, containers)))
+        if kind in MAPS:
+            values = list(values_in(containers))
             return [self._describe(items, is_exact=True), self._describe(values)]
         if kind is not tuple:
             return [self._describe(items)]
@@ -93,9 +96,23 @@ _NONE = Description("None", "None")
 def _describe_class(cls: type) -> Description:
     if cls is type(None):
         return _NONE
-    has_fields = dataclasses.is_dataclass(cls) or is_named_tuple(cls) or is_foreign(cls)
-    is_simple = cls in SCALARS or issubclass(cls, enum.Enum) or cls.__module__ in TEXT_MODULES
-    return Description(cls.__name__, cls.__name__ if has_fields or is_simple else "")
+    return Description(cls.__name__, cls.__name__ if is_record(cls) or is_simple(cls) else "")
+
+
+def is_simple(cls: Any) -> bool:
+    """Return whether `cls` is a class without parts that labgob carries. msgspec's own list does not count."""
+    if not isinstance(cls, type):
+        return False
+    return cls in SCALARS or cls in _OTHER_SIMPLE or issubclass(cls, enum.Enum) or is_text(cls)
+
+
+def is_text(cls: Any) -> bool:
+    """Return whether a class travels as text, so that the receiver needs the type."""
+    return getattr(cls, "__module__", "") in _TEXT_MODULES
+
+
+def values_in(maps: Iterable[Any]) -> Iterator[Any]:
+    return chain.from_iterable(map(operator.methodcaller("values"), maps))
 
 
 def _describe_union(arms: list[Description]) -> Description:
@@ -116,11 +133,9 @@ def base_of(cls: type) -> type:
     return next((base for base in bases if issubclass(cls, base)), cls)
 
 
-def is_bare(hint: Any, *outer: Any) -> bool:
+def is_bare(hint: Any) -> bool:
     """Whether an annotation leaves a type open, as `list` and `dict[int, Any]` do. Fields of classes do not count."""
     hint = without_names(hint)
-    if hint in outer:  # a `type` alias may contain itself
-        return False
     if arguments := typing.get_args(hint):
-        return any(is_bare(argument, *outer, hint) for argument in arguments)
+        return any(map(is_bare, arguments))
     return kind_of(hint) in (Any, object, *CONTAINERS)

@@ -2,37 +2,42 @@
 
 from __future__ import annotations
 
-import dataclasses
-import enum
 import functools
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
 import labgob
+from labrpc import Request
 
 MAX_STORED_FIELDS = 100  # of a message
+_AS_JSON: dict[type, type] = {tuple: list, set: list, frozenset: list, frozendict: dict, bytes: str}
 
 
 class StoredMessage:
     """The base of the classes that stand for a solution's classes when a journal is read from its file."""
 
-    fields: ClassVar[list[dataclasses.Field[Any]]]
+    fields: ClassVar[list[labgob.Field]]
 
 
-def stored_class(names: Iterable[str], zero_values: Mapping[str, Any]) -> type:
+def stored_class(names: Iterable[str], zero_values: Mapping[str, Any], title: str = "StoredMessage") -> type:
     """Return a class for messages that had these fields. A field without a known zero value has the default None."""
     fields = []
     for name in itertools.islice({**zero_values, **dict.fromkeys(names)}, MAX_STORED_FIELDS):
         zero = zero_values.get(name)
-        field: Any
         if type(zero) in (list, dict):
-            field = dataclasses.field(default_factory=type(zero))
+            fields.append(labgob.Field(name, name, factory=type(zero), zero=type(zero)))
         else:
-            field = dataclasses.field(default=zero)
-        field.name = name
-        fields.append(field)
-    return type(StoredMessage.__name__, (StoredMessage,), {"fields": fields})
+            fields.append(labgob.Field(name, name, zero, zero=None if zero else type(zero)))
+    return type(title, (StoredMessage,), {"fields": fields})
+
+
+def class_of_args(request: Request) -> type:
+    """Return the class of a request's args. A dict, such as a TypedDict, gets a class with its keys as fields."""
+    if not sent_fields(request.args_type) and type(args := decoded(request.args, object)) is dict:
+        names = [name for name in args if type(name) is str]
+        return stored_class(names, {}, request.args_type.__name__) if names else request.args_type
+    return request.args_type
 
 
 def decoded(data: bytes, cls: type) -> Any:
@@ -52,26 +57,12 @@ def plainly(name: str) -> str:
 
 def unsent(cls: type) -> dict[str, Any]:
     """The fields of a message that are not sent while they hold their zero value, with that value as in JSON."""
-    empty: dict[Any, Any] = {list: [], tuple: [], set: [], frozenset: [], dict: {}, bytes: ""}  # as JSON
-    found: dict[str, Any] = {}
-    for f in sent_fields(cls):
-        if f.default_factory in empty:
-            found[f.name] = empty[f.default_factory]
-        elif type(f.default) in (bool, int, float, str, type(None), bytes, tuple, frozenset) and not f.default:
-            found[f.name] = empty.get(type(f.default), f.default)
-    return found
+    return {field.name: _AS_JSON.get(field.zero, field.zero)() for field in sent_fields(cls) if field.zero}
 
 
-def sent_fields(cls: type) -> list[dataclasses.Field[Any]]:
+def sent_fields(cls: type) -> list[labgob.Field]:
     """The fields of a message that are sent."""
-    if issubclass(cls, StoredMessage):
-        return cls.fields
-    return [f for f in dataclasses.fields(cls) if not f.name.startswith("_")] if dataclasses.is_dataclass(cls) else []
-
-
-def default_of(field: dataclasses.Field[Any]) -> Any:
-    """The default of a field as it travels. For a member of an enum, that is its value."""
-    return field.default._value_ if isinstance(field.default, enum.Enum) else field.default
+    return cls.fields if issubclass(cls, StoredMessage) else labgob.sent_fields(cls)
 
 
 def shown_length(values: Sequence[Any]) -> int:

@@ -20,7 +20,7 @@ import msgspec
 
 from labrpc.harness.wording import counted
 from labwatch import journal as j
-from labwatch.messages import decoded, sent_fields
+from labwatch.messages import class_of_args, decoded, sent_fields
 
 
 class Call(msgspec.Struct, eq=False):
@@ -218,7 +218,7 @@ def request_fields(sent: j.Sent) -> dict[str, Any]:
     args = decoded(request.args, request.args_type)
     if not isinstance(args, dict):
         return {}
-    return {each.name: args.get(each.name) for each in sent_fields(request.args_type)}
+    return {each.name: args.get(each.name) for each in sent_fields(class_of_args(request))}
 
 
 def quote_sent(sent: j.Sent) -> str:

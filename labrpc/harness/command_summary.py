@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import dataclasses
 import itertools
 from collections.abc import Iterator
 from types import MemberDescriptorType
 from typing import Any
 
+import labgob
 from labrpc.harness.wording import short_repr
 
 MAX_SHOWN = 30  # characters of a value in a summary's text
@@ -74,14 +74,11 @@ def _fields(command: Any, prefix: str = "") -> Iterator[tuple[str, int | str]]:
 
 def _parts(command: Any) -> dict[str, Any]:
     """Return the parts of a command that labgob sends, without running code of the solution."""
-    if type(command) is dict:
+    if type(command) in (dict, frozendict):
         return {name: value for name, value in command.copy().items() if type(name) is str}
     if type(command) in (list, tuple):
         return {str(position): value for position, value in enumerate(command[:MAX_FIELDS])}
-    if not dataclasses.is_dataclass(type(command)):
-        return {}
-    names = (field.name for field in dataclasses.fields(type(command)) if not field.name.startswith("_"))
-    return {name: _stored(command, name) for name in names}
+    return {field.name: _stored(command, field.name) for field in labgob.sent_fields(type(command))}
 
 
 def _stored(command: Any, name: str) -> Any:

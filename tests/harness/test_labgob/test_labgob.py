@@ -550,7 +550,6 @@ from dataclasses import dataclass
 from typing import Any
 
 type Entries[T] = list[Entry[T]]
-type Nested = int | list[Nested]
 
 @dataclass
 class Entry[T]:
@@ -568,8 +567,7 @@ class Args[T]:
         log = [module.Entry((1, 2))]
         assert roundtrip(module.Args(log, log)) == module.Args(log, log)
         assert roundtrip(log, list[module.Entry[Any]]) == log
-        assert labgob.dataclass_in(module.Entries[int]) is module.Entry
-        assert labgob.dataclass_in(module.Nested) is None
+        assert labgob.record_in_field(module.Args, "entries") is module.Entry
     finally:
         del sys.modules["generic"]
 

@@ -18,7 +18,7 @@ from labrun.labs.shards.diagnoses.shard_way import Move, ShardWay
 from labrun.labs.shards.diagnoses.sharded_model import GroupModel
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
-from labwatch.messages import default_of, sent_fields
+from labwatch.messages import sent_fields
 from labwatch.source import Line
 from labwatch.trial_model import Call
 from labwatch.views.narrator import fields_of_reply
@@ -86,7 +86,7 @@ def is_plain_confirmation(call: Call) -> bool:
     sent = fields_of(call.ended.reply if call.ended else None)
     says_ok = False
     for field in sent_fields(call.sent.request.reply_type):
-        value = sent.get(field.name, default_of(field))
+        value = sent.get(field.name, field.plain_default)
         text = field.name if value is True else value
         is_no_error = not value and REFUSAL.search(field.name)  # such as WrongLeader=False
         if isinstance(text, str) and text.lower() in ("ok", "success"):

@@ -204,7 +204,7 @@ def _may_have_data(message: Transfer) -> bool:
     if any("." in name for name in fields_of(message.call.ended.reply if message.call.ended else None)):
         return message.is_reply  # the reply has more than a status
     for field in sent_fields(request.reply_type if message.is_reply else request.args_type):
-        is_table_or_object = field.default_factory not in (dataclasses.MISSING, list, set)
+        is_table_or_object = field.factory not in (dataclasses.MISSING, list, set)
         if is_table_or_object or field.default is None:  # None may stand for either
             return True
     return False

@@ -17,25 +17,18 @@ from typing import Any
 import labgob
 from labrpc.harness.wording import shown
 from labrun.run.isolated.protocol import frames as wire
-from labwatch.messages import default_of
 
 _PLAIN = (bool, int, float, str)
 
 
 def declare(name: wire.Class, cls: type) -> wire.Declare:
     """Return the declaration of a class, without the types of annotations that cannot be evaluated."""
-    try:
-        nested = {field: labgob.dataclass_in(hint) for field, hint in labgob.field_types(cls).items()}
-    except Exception:  # whatever the submission has written there
-        nested = {}
-    return wire.Declare(name, [(*field, _nested(nested.get(field[0]))) for field in _fields(cls)])
+    return wire.Declare(name, [(*field, _nested(labgob.record_in_field(cls, field[0]))) for field in _fields(cls)])
 
 
 def _fields(cls: type) -> list[tuple[str, wire.Plain]]:
-    if not dataclasses.is_dataclass(cls):
-        return []
-    fields = [(f.name, _plain(default_of(f))) for f in dataclasses.fields(cls) if len(f.name) <= wire.MAX_NAME]
-    return fields[: wire.MAX_FIELDS]
+    fields = [field for field in labgob.sent_fields(cls) if len(field.name) <= wire.MAX_NAME]
+    return [(field.name, _plain(field.plain_default)) for field in fields[: wire.MAX_FIELDS]]
 
 
 def _plain(default: Any) -> wire.Plain:
@@ -47,8 +40,10 @@ def _plain(default: Any) -> wire.Plain:
 
 
 def _nested(cls: type | None) -> tuple[str, list[tuple[str, wire.Plain]]] | None:
-    """The name and the fields of the dataclass in a field's annotation, such as Entry in `list[Entry]`."""
-    return None if cls is None else (shown(cls.__name__, wire.MAX_NAME), _fields(cls))
+    """The name and the fields of a record inside a message, if these travel under their names."""
+    if cls is None or any(field.key != field.name for field in labgob.sent_fields(cls)):
+        return None
+    return shown(cls.__name__, wire.MAX_NAME), _fields(cls)
 
 
 def stand_in(declared: wire.Declare) -> type:

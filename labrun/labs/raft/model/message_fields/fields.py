@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 import contextlib
-import dataclasses
 import functools
-import typing
 from collections import defaultdict
 from collections.abc import Callable, Mapping
-from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 import msgspec
@@ -16,7 +13,7 @@ import msgspec
 import labgob
 from labrun.labs.raft.model.message_fields.conventions import NO_CONVENTIONS, Conventions
 from labrun.labs.raft.model.message_fields.names import FIGURE, UNUSED_FIELDS, meaning_of
-from labwatch.messages import default_of, plainly, sent_fields
+from labwatch.messages import plainly, sent_fields
 
 # The number of decoded messages that are cached for each class. Most messages are heartbeats, and equal. This size and
 # the sizes of the other caches in this package are guesses.
@@ -96,11 +93,13 @@ class Fields:
         self._figure = kind
         self.entry: Fields | None = None  # the fields of log entries
         self.defaults: dict[Key, Any] = {}
+        self._names: dict[Key, str] = {}
         for field in sent_fields(cls):
-            default = default_of(field)
-            self.defaults[field.name] = default if issubclass(type(default), _COMPARABLE) else None
+            key, default = field.key if kind == "entry" else field.name, field.plain_default
+            self.defaults[key] = default if issubclass(type(default), _COMPARABLE) else None
+            self._names[key] = field.name
         # By name in FIGURE:
-        self.keys = _named({str(key): meaning_of(str(key), kind) for key in self.defaults}, kind)
+        self.keys = _named(self._names, kind)
         self.keys |= {n: known[n] for n in FIGURE[kind] if n in known}
         self._readers = [
             (name, key, self.defaults.get(key), TYPES.get(name, int))
@@ -108,18 +107,19 @@ class Fields:
             if name in RaftMessage.__struct_fields__
         ]
         # The fields that the paper does not have, with their defaults. A float, such as a time, is no index or flag.
-        self.own = [
-            (str(key), default)
+        self._own = [
+            (key, default)
             for key, default in self.defaults.items()
             if key not in self.keys.values() and type(default) is not float
         ]
+        self.own = [(self._names[key], default) for key, default in self._own]
         self._numbers: dict[str, dict[Any, str] | None] = defaultdict(dict)  # for `offset`; None: a counter
         self.kind = "other" if kind == "vote" and self.own else kind  # it may be another request, such as a PreVote
         self._keeping_entries: Callable[[Any], dict[Any, Any]] | None = None
         if "entries" in self.keys:
             entries = str(self.keys["entries"])
             of_entries = {name: known[f"entry {name}"] for name in FIGURE["entry"] if f"entry {name}" in known}
-            if entry := _class_of_entries(cls, entries) or (tuple if of_entries else None):
+            if entry := labgob.record_in_field(cls, entries) or (tuple if of_entries else None):
                 self.entry = Fields(entry, "entry", of_entries)
             self._keeping_entries = _plain_decoder(entries, tuple(map(str, self.defaults)))
         self.read = functools.lru_cache(MAX_CACHED)(self.decode)
@@ -194,7 +194,7 @@ class Fields:
             values["last"] = values["prevlogindex"] + len(values["entries"])
         if not self.own:
             return RaftMessage(sent, **values)
-        own = tuple([sent.get(name, default) for name, default in self.own])
+        own = tuple([sent.get(key, default) for key, default in self._own])
         more = self.set_in(own)
         if not values.get("success"):
             return RaftMessage(sent, own, bool(more), **values)
@@ -240,29 +240,14 @@ def parts_of_entry(entry: Any) -> dict[Key, Any]:
     return entry if type(entry) is dict else {}
 
 
-def _named(meanings: dict[str, str], kind: str) -> dict[str, Key]:
+def _named(names: dict[Key, str], kind: str) -> dict[str, Key]:
     """Find the fields whose names tell their meaning. If several names have the same meaning, none of them counts."""
+    meanings = {key: meaning_of(name, kind) for key, name in names.items()}
     taken = list(meanings.values())
     found: dict[str, Key] = {
-        meaning: name for name, meaning in meanings.items() if meaning in FIGURE[kind] and taken.count(meaning) == 1
+        meaning: key for key, meaning in meanings.items() if meaning in FIGURE[kind] and taken.count(meaning) == 1
     }
-    unknown = (name for name, meaning in meanings.items() if not meaning)
+    unknown = (names[key] for key, meaning in meanings.items() if not meaning)
     if kind == "append" and any(plainly(name).endswith("term") for name in unknown):
         found.pop("term", None)  # one of the two terms may be an entry's
     return found
-
-
-def _class_of_entries(cls: type, name: str) -> type | None:
-    """The dataclass of the log entries in a field of AppendEntries, according to its annotation."""
-    if not dataclasses.is_dataclass(cls):
-        return None
-    # Resolve this annotation only, which is fast, with a method's globals: a world's modules may be gone.
-    fields = {c: vars(c).get("__dataclass_fields__", {}).get(name) for c in cls.__mro__}
-    owner = [c for c, field in fields.items() if field is fields[cls]][-1]  # other classes inherit the field
-    annotation = fields[cls].type
-    made_in = getattr(vars(owner).get("__init__"), "__globals__", None)
-    try:
-        alone = SimpleNamespace(__annotations__={name: annotation})
-        return labgob.dataclass_in(annotation) or labgob.dataclass_in(typing.get_type_hints(alone, made_in)[name])
-    except Exception:  # the solution can write anything there
-        return None

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-import dataclasses
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+import labgob
 from labrpc import Request
 from labrun.labs.raft.model.message_fields.conventions import NO_CONVENTIONS, Conventions
 from labrun.labs.raft.model.message_fields.fields import Fields, Key, StatusField
 from labrun.labs.raft.model.message_fields.names import is_prevote, kind_of, meaning_of, words_of
+from labwatch.messages import class_of_args, sent_fields
 
 
 @dataclass
@@ -61,9 +62,10 @@ class Vocabulary:
 
     def method_of(self, request: Request) -> Method:
         key = request.method, request.args_type, request.reply_type
-        return self.methods.get(key) or self.methods.setdefault(key, self._describe(*key))
+        return self.methods.get(key) or self.methods.setdefault(key, self._describe(request))
 
-    def _describe(self, name: str, args_type: type, reply_type: type) -> Method:
+    def _describe(self, request: Request) -> Method:
+        name, args_type, reply_type = request.method, class_of_args(request), request.reply_type
         known = self.recognised.get(name) or Recognised(kind_of(name))
         kind = known.kind
         args = Fields(args_type, kind, known.args, self.conventions)
@@ -80,9 +82,10 @@ def likely_kind(method: str, cls: type) -> str:
     """Guess the kind of a request from its method and the class of its args."""
     if kind_of(method) != "other" or is_prevote(method):
         return kind_of(method)
-    fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else ()
+    fields = sent_fields(cls)
     meanings = {meaning_of(f.name) for f in fields}
-    types = " ".join(f"{f.type} {f.default_factory}" for f in fields if not _is_number(f)).lower()
+    texts = [(labgob.type_as_text(cls, field.name), field.factory) for field in fields]
+    types = " ".join(f"{text} {factory}" for text, factory in texts if text != "int").lower()
     for words in (words_of(method.rpartition(".")[2]), words_of(cls.__name__)):
         for word, kind in (("vote", "vote"), ("snapshot", "install"), ("append", "append"), ("log", "append")):
             if word in words:
@@ -92,7 +95,3 @@ def likely_kind(method: str, cls: type) -> str:
     if "lastincludedindex" in meanings or "bytes" in types:
         return "install"
     return "vote" if "candidateid" in meanings or (len(fields) == 4 and not types) else "other"
-
-
-def _is_number(f: dataclasses.Field[object]) -> bool:
-    return f.type in (int, "int")
