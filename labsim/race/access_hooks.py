@@ -28,7 +28,8 @@ _OPERATORS = ("__iadd__", "__iand__", "__imul__", "__ior__", "__isub__", "__ixor
 _CHANGING_METHODS = {
     *_OPERATORS, "__delitem__", "add", "append", "appendleft", "clear", "difference_update", "discard",
     "extend", "extendleft", "insert", "intersection_update", "move_to_end", "pop", "popitem", "popleft", "remove",
-    "reverse", "rotate", "setdefault", "sort", "subtract", "symmetric_difference_update", "update",
+    "resize", "reverse", "rotate", "setdefault", "sort", "subtract", "symmetric_difference_update", "take_bytes",
+    "update",
 }  # fmt: skip
 _METHODS_WITHOUT_ELEMENTS = {"__delattr__", "__getattribute__", "__hash__", "__init__", "__setattr__"}
 

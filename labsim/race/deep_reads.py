@@ -43,7 +43,7 @@ class Reach(Enum):
         if issubclass(cls, _NEVER_COPIED) or hasattr(cls, "__deepcopy__"):
             return True
         if self is Reach.CONTAINERS:
-            return not issubclass(cls, (tuple, *CONTAINERS))
+            return not issubclass(cls, (tuple, frozendict, *CONTAINERS))
         if self is Reach.STATE:
             is_logger = cls.__module__ == "logging"  # only its name is pickled
             return is_logger or overrides(cls, STATE_METHODS)
@@ -127,7 +127,7 @@ class DeepReads:
             yield obj
             if in_blocks and type(obj) is list and len(obj) >= BLOCK_LENGTH:
                 todo.extend(self._split(obj))
-            elif isinstance(obj, dict):
+            elif isinstance(obj, dict | frozendict):
                 todo.extend(obj.values())
             elif isinstance(obj, (tuple, *CONTAINERS)):
                 todo.extend(obj)

@@ -41,10 +41,10 @@ _Block = ast.For | ast.With | ast.ExceptHandler | ast.match_case
 # Builtins and library functions are not instrumented. Instead, a hook records how they use their arguments.
 _FUNCTIONS_BY_HOOK = {
     "whole": """
-        all any bytearray bytes dict enumerate filter frozenset iter list map max min reversed set sorted
-        sum tuple zip bisect.bisect bisect.bisect_left bisect.bisect_right collections.Counter collections.deque
-        copy.copy dataclasses.replace heapq.nlargest heapq.nsmallest itertools.chain itertools.islice
-        itertools.takewhile random.choice random.choices random.sample statistics.median
+        all any bytearray bytes dict enumerate filter frozendict frozenset iter list map max min reversed set
+        sorted sum tuple zip bisect.bisect bisect.bisect_left bisect.bisect_right collections.Counter collections.deque
+        copy.copy dataclasses.replace heapq.merge heapq.nlargest heapq.nsmallest itertools.chain
+        itertools.islice itertools.takewhile random.choice random.choices random.sample statistics.median
     """,
     "length": "bool len",
     "text": "print repr str",
@@ -53,7 +53,8 @@ _FUNCTIONS_BY_HOOK = {
     "nested": "json.dumps",
     "change": """
         bisect.insort bisect.insort_left bisect.insort_right heapq.heapify heapq.heappop heapq.heappush
-        heapq.heappushpop heapq.heapreplace random.shuffle
+        heapq.heappushpop heapq.heapreplace heapq.heapify_max heapq.heappop_max heapq.heappush_max
+        heapq.heappushpop_max heapq.heapreplace_max random.shuffle
     """,
 }
 _HOOK_BY_FUNCTION = {name: hook for hook, names in _FUNCTIONS_BY_HOOK.items() for name in names.split()}
@@ -382,7 +383,10 @@ def _hooks_for_parts(node: ast.AST) -> dict[ast.AST, str]:
             return {guard: "length"}
         case ast.ListComp() | ast.SetComp() | ast.DictComp() | ast.GeneratorExp():
             conditions = {condition: "length" for generator in node.generators for condition in generator.ifs}
-            return conditions | {generator.iter: "whole" for generator in node.generators}
+            read = [generator.iter for generator in node.generators]
+            if isinstance(node, ast.DictComp) and node.value is None:  # {**d for d in dicts}
+                read.append(node.key)
+            return conditions | dict.fromkeys(read, "whole")
         case ast.FormattedValue(value=value):
             return {value: "text"}
         case ast.For(iter=value) | ast.AugAssign(value=value):

@@ -22,7 +22,7 @@ from typing import Any
 from labwatch.picture.data import PictureData
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Origin, Recording, by_owner, fields_after
-from labwatch.state.values import ABSENT, Key, Members, Object, Path, Value, value_text
+from labwatch.state.values import ABSENT, CLASS_NAMES, Key, Members, Object, Path, Value, value_text
 from labwatch.views.narrator import LogLayout, microseconds
 
 MAX_VALUE = 100  # characters of a string
@@ -109,11 +109,11 @@ class _Tables:
 
     def _container(self, value: tuple[Value, ...] | dict[Any, Value] | Object) -> Hashable:
         if isinstance(value, tuple):
-            return "list", "", tuple(map(self.value, value))
+            return "list", CLASS_NAMES.get(type(value), ""), tuple(map(self.value, value))
         if isinstance(value, Object):
             kind, name, steps, parts = "object", value.cls, list(map(_step_text, value.fields)), value.fields.values()
         else:
-            kind, name = "set" if isinstance(value, Members) else "dict", ""
+            kind, name = "set" if isinstance(value, Members) else "dict", CLASS_NAMES.get(type(value), "")
             steps, parts = [_step_text(Key(key)) for key in value], value.values()
         places = (n for step, part in zip(steps, parts, strict=True) for n in (self._place(step), self.value(part)))
         return kind, _encodable(name), tuple(places)

@@ -81,7 +81,11 @@ class Owner {
     const isCut = words.length < count;
     const inside = [...words, ...(isCut ? ["…"] : [])].join(", ");
     if (kind === "object") return `${name}(${inside})`;
-    return `${kind === "list" ? `[${inside}]` : `{${inside}}`}${isCut ? ` (${count} items)` : ""}`;
+    let text = kind === "list" ? `[${inside}]` : `{${inside}}`;
+    if (name === "tuple") text = `(${inside}${count === 1 ? "," : ""})`;
+    else if (name) text = `${name}(${text})`;
+    else if (kind === "set" && !count) text = "set()";
+    return isCut ? `${text} (${count} items)` : text;
   }
 
   // The time and the lines of the last change in a node, innermost first. A value from before the record has no lines.

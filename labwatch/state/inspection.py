@@ -3,12 +3,23 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from enum import Enum
 from types import GetSetDescriptorType, MemberDescriptorType, SimpleNamespace
 from typing import Any, Literal
 
-from labwatch.state.values import PRESENT, Members, Object, Opaque, Tuple, Value, value_text
+from labwatch.state.values import (
+    PRESENT,
+    Deque,
+    FrozenDict,
+    FrozenMembers,
+    Members,
+    Object,
+    Opaque,
+    Tuple,
+    Value,
+    value_text,
+)
 
 Shape = Literal["plain", "list", "dict", "set", "object", "opaque"]
 _Namespace = Mapping[str, Any]  # the `__dict__` of a class
@@ -18,9 +29,15 @@ MAX_DEPTH = 6  # levels of values inside each other
 MAX_KEYS = 1000  # A dict or set needs a limit, because each of its changes compares all of its keys.
 
 PLAIN = (type(None), bool, int, float, str, bytes)
-_CONTAINERS: dict[type, Shape] = {
-    list: "list", deque: "list", tuple: "list", dict: "dict", set: "set", frozenset: "set",
-}  # fmt: skip
+_CONTAINERS: dict[type, tuple[Shape, type]] = {  # with the class of their copies
+    list: ("list", tuple),
+    deque: ("list", Deque),
+    tuple: ("list", Tuple),
+    dict: ("dict", dict),
+    frozendict: ("dict", FrozenDict),
+    set: ("set", Members),
+    frozenset: ("set", FrozenMembers),
+}
 
 
 class Inspector:
@@ -52,8 +69,9 @@ class Inspector:
 
     def pairs(self, value: Any) -> list[tuple[Any, Any]]:
         """Return the keys and values of a dict, or each member of a set with None."""
-        if self._class_of(value).shape == "dict":
-            return list(dict.items(value))
+        cls = self._class_of(value)
+        if cls.shape == "dict":
+            return list(cls.container.items(value))
         return [(member, None) for member in self.items(value)]
 
     def attributes(self, value: object) -> dict[str, Any]:
@@ -86,6 +104,8 @@ class Inspector:
             return value  # type: ignore[no-any-return]
         if cls.is_enum:
             return Opaque(f"{cls.name}.{cls.dict_of(value).get('_name_')}")
+        if type(value) is sentinel:
+            return Opaque(value.__name__)
         if cls.shape in ("dict", "set") and self.shape(value) == "opaque":
             return Opaque(f"<{cls.name} of more than {MAX_KEYS} items>")
         return Opaque(f"<{cls.name}>")
@@ -95,7 +115,7 @@ class Inspector:
         cls = self._class_of(value)
         if cls.container is tuple:
             return Tuple(map(self.key, self.items(value)))
-        if cls.shape == "plain" or cls.is_enum:
+        if cls.shape == "plain" or cls.is_enum or type(value) is sentinel:
             return self.leaf(value)
         return _ObjectKey(value_text(self.copy(value, 2)), id(value))
 
@@ -103,16 +123,21 @@ class Inspector:
         """Copy a value with its contents, down to a depth."""
         match self.shape(value) if depth else "opaque":
             case "list":
-                items = (self.copy(item, depth - 1) for item in self.items(value))
-                return Tuple(items) if issubclass(type(value), tuple) else tuple(items)
+                return self.like(value, (self.copy(item, depth - 1) for item in self.items(value)))
             case "dict":
-                return {self.key(key): self.copy(part, depth - 1) for key, part in self.pairs(value)}
+                return self.like(value, {self.key(key): self.copy(part, depth - 1) for key, part in self.pairs(value)})
             case "set":
-                return Members.fromkeys(map(self.key, self.items(value)), PRESENT)
+                return self.like(value, dict.fromkeys(map(self.key, self.items(value)), PRESENT))
             case "object":
                 fields = self.attributes(value).items()
                 return Object(self.name(value), {name: self.copy(part, depth - 1) for name, part in fields})
         return self.leaf(value)
+
+    def like(self, container: object, parts: Iterable[Any]) -> Value:
+        """Return the copy of a container, given the copies of its parts."""
+        _, cls = _CONTAINERS[self._class_of(container).container]
+        copy: Value = cls(parts)
+        return copy
 
     def name(self, value: object) -> str:
         """The name of a value's class."""
@@ -168,7 +193,7 @@ class _Class:
             self.slots = {name: _item_getter(index) for index, name in enumerate(tuple_fields)}
             self.shared = {}
         elif self.container is not None:
-            self.shape = _CONTAINERS[self.container]
+            self.shape, _ = _CONTAINERS[self.container]
         elif is_data and not self.is_enum and not is_for_threads:
             self.shape = "object"
 

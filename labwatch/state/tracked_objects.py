@@ -17,7 +17,7 @@ from typing import Any
 
 from labwatch.state.inspection import MAX_DEPTH, Inspector, Shape
 from labwatch.state.recording import Owner
-from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object, Opaque, Path, Tuple, Value
+from labwatch.state.values import ABSENT, PRESENT, Key, Object, Opaque, Path, Value
 
 # `glance` runs at each recorded condition, so it compares at most so many items of a container. The value is a guess.
 MAX_GLANCED = 16
@@ -199,7 +199,7 @@ class TrackedObjects:
     def _move(self, node: Node, value: object) -> bool:
         """Let a list's node stand for the new list that replaces it, if it can. The two often share most items."""
         is_alone = len(node.parents) == 1 and id(value) not in self.nodes
-        if not (is_alone and node.shape == "list" == self._inspector.shape(value)):
+        if not (is_alone and node.shape == "list" and type(value) is type(node.target)):
             return False
         del self.nodes[id(node.target)]
         node.target, self.nodes[id(value)] = value, node
@@ -255,12 +255,11 @@ class TrackedObjects:
         if not isinstance(part, Node):
             return part
         if part.shape == "list":
-            items = map(self._copy, part.parts)
-            return Tuple(items) if issubclass(type(part.target), tuple) else tuple(items)
+            return self._inspector.like(part.target, map(self._copy, part.parts))
         parts = {key: self._copy(inner) for key, inner in part.parts.items()}
         if part.shape == "object":
             return Object(self._inspector.name(part.target), parts)
-        return Members(parts) if part.shape == "set" else parts
+        return self._inspector.like(part.target, parts)
 
     def _steps(self, parent: Node, node: Node) -> list[str | Key]:
         if parent.shape == "list":
@@ -288,7 +287,7 @@ class TrackedObjects:
         if self._new_aliases:
             nodes, self._new_aliases = self._new_aliases, []
             for node in dict.fromkeys(nodes):
-                is_mutable = not issubclass(type(node.target), tuple | frozenset)
+                is_mutable = not issubclass(type(node.target), tuple | frozenset | frozendict)
                 if is_mutable and len(node.parents) > 1 and len(places := self._places(node)) > 1:
                     self._on_alias(places[0], places[-1])
 

@@ -1,12 +1,13 @@
 """Copies of a solution's values, the paths that lead to them, and both as text.
 
-None, bool, int, float, str and bytes stand for themselves. A list or deque becomes a tuple, a tuple a Tuple, a dict a
-dict, a set a Members, and an object of the solution an Object. Everything else, such as a lock, is Opaque. No copy ever
-changes.
+None, bool, int, float, str and bytes stand for themselves. A list becomes a tuple, a dict a dict, and each other
+container a subclass of these that differs only in its text. An object of the solution becomes an Object. Everything
+else, such as a lock, is Opaque. No copy ever changes.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sized
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,7 +18,7 @@ MIN_STRING = 16  # the characters that a string may take however deeply it is ne
 
 @dataclass(frozen=True, slots=True)
 class Opaque:
-    """A value whose contents are not recorded, such as `<Lock>`, or a member of an enum, such as `Role.LEADER`."""
+    """A value whose contents are not recorded, such as `<Lock>`, or one with a name, such as `Role.LEADER`."""
 
     text: str
 
@@ -31,13 +32,25 @@ class Object:
 
 
 class Tuple(tuple[Any, ...]):
-    """A tuple of the solution. It differs from the copy of a list only in its text."""
-
     __slots__ = ()
+
+
+class Deque(tuple[Any, ...]):
+    __slots__ = ()
+
+
+class FrozenDict(dict[Any, Any]): ...
 
 
 class Members(dict[Any, Any]):
     """A set: a dict from each member to PRESENT."""
+
+
+class FrozenMembers(Members): ...
+
+
+CLASS_NAMES: dict[type, str] = {Tuple: "tuple", Deque: "deque", FrozenDict: "frozendict", FrozenMembers: "frozenset"}
+"""The containers whose square or curly brackets would not tell their class."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -103,13 +116,20 @@ def value_text(value: Value, width: int = MAX_WIDTH) -> str:
             text = f"[{', '.join(shown)}]"
             if isinstance(value, Tuple):
                 text = f"({shown[0]},)" if len(value) == 1 else f"({', '.join(shown)})"
-            return text + (f" ({len(value)} items)" if "..." in shown else "")
+            return _container_text(value, text, is_cut="..." in shown)
         case dict():
             pairs = [(value_text(key, width // 2), part) for key, part in list(value.items())[:width]]
             parts = [key if part is PRESENT else f"{key}: {value_text(part, width // 2)}" for key, part in pairs]
             shown = _fitting(parts, width, "...")
-            return f"{{{', '.join(shown)}}}" + (f" ({len(value)} items)" if "..." in shown else "")
+            text = "set()" if type(value) is Members and not value else f"{{{', '.join(shown)}}}"
+            return _container_text(value, text, is_cut="..." in shown)
     return repr(value)
+
+
+def _container_text(value: Sized, items: str, *, is_cut: bool) -> str:
+    needs_name = type(value) in CLASS_NAMES and type(value) is not Tuple
+    text = f"{CLASS_NAMES[type(value)]}({items})" if needs_name else items
+    return f"{text} ({len(value)} items)" if is_cut else text
 
 
 def _fitting(parts: list[str], width: int, rest: str) -> list[str]:

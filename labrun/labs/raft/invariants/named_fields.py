@@ -9,9 +9,11 @@ from labrun.labs.raft.variables.names import Name, as_written, has_best_name, ha
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Source
 from labwatch.source.code import Variable, split_chain
-from labwatch.state.values import Object, Value
+from labwatch.state.values import Deque, FrozenDict, Object, Value
 
 MESSAGES = ("args", "reply")  # the usual names of the variables that hold a request and a reply
+
+_LIKE: dict[type, type] = {Deque: tuple, FrozenDict: dict}  # the copies that may be a log, too
 
 
 class RecordedFields:
@@ -30,7 +32,7 @@ class RecordedFields:
 
     def _add(self, field: Variable, value: Value, *, with_attributes: bool) -> None:
         """Note the type of a field's value. `with_attributes` makes an object's attributes fields, as `snap.index`."""
-        self._types.setdefault(field, set()).add(type(value))
+        self._types.setdefault(field, set()).add(_LIKE.get(type(value), type(value)))
         if with_attributes and isinstance(value, Object):
             for attribute, attribute_value in value.fields.items():
                 self._add((*field, attribute), attribute_value, with_attributes=True)

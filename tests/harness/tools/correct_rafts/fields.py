@@ -226,6 +226,7 @@ STRUCTURES = [
         edits={"self.reset_log(index, self.term_at(index), self.entries_from(index + 1))": "self.compact(index)"},
     ),
     Variation("role-numbers", "roles", edits={ROLES: "range(3)"}),
+    Variation("role-sentinels", "roles", edits={ROLES: f"map(sentinel, [{ROLES}])"}),
     Variation("role-enum", "roles", imports="import enum", edits={ROLES: f'enum.Enum("Role", [{ROLES}])'}),
     Variation(
         "role-objects",

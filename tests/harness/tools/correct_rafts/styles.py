@@ -89,6 +89,67 @@ LANGUAGE = [
     Variation("none-in-applymsg", edits={"CommandValid=True,": "CommandValid=True, Snapshot=None, SnapshotTerm=None,"}),
 ]
 
+
+def _in_classes_like(base: str) -> dict[str, str]:
+    """Patterns that give the arguments of RPCs another base class."""
+    return {
+        r"@dataclass.*\n(class \w+Args):": rf"\1({base}):",
+        r"(Entries: .*) = field\(default_factory=list\)": r"\1 = ()",
+    }
+
+
+NEWEST_PYTHON = [
+    Variation(
+        "lazy-imports",
+        edits={
+            "import random\n": "lazy import random\n",
+            "import threading\n": "lazy import threading\n",
+            "import time\n": "lazy import time\n",
+            "import labgob\n": "lazy from counting import more_than_half\nlazy import labgob\n",
+            "from raft.api": "lazy from raft.api",
+        },
+        patterns={r"return count > len\(self.peers\) // 2": "return more_than_half(count, len(self.peers))"},
+        files={"counting.py": "def more_than_half(count, total):\n    return count > total // 2"},
+    ),
+    Variation(
+        "frozendict",
+        first={"__init__": "self.history = frozendict()"},
+        last={"note": "self.history |= {what: self.history.get(what, 0) + 1}"},
+    ),
+    Variation(
+        "max-heap",
+        imports="import heapq",
+        first={"__init__": "self.recent = []"},
+        last={"note": "heapq.heappush_max(self.recent, len(what))\nheapq.heappop_max(self.recent)"},
+    ),
+    Variation(
+        "unpacking-comprehensions",
+        last={
+            "note": """
+                assert [*part for part in ([what], [])] == [what]
+                assert {**part for part in ({what: 1}, {})} == {what: 1}
+                assert t"{what}".values == (what,)
+            """
+        },
+    ),
+    Variation(
+        "deferred-annotations",
+        top="type Payload = int | str | list[Payload] | None",
+        patterns={"Command: Any = None": "Command: Payload = None", r"def GetState\(self": "def GetState(self: Raft"},
+    ),
+    Variation("uuid7", "random", imports="import uuid", first={"__init__": "random.seed(uuid.uuid7().int)"}),
+]
+
+MESSAGE_CLASSES = [
+    Variation("named-tuples-as-args", "args", imports="import typing", patterns=_in_classes_like("typing.NamedTuple")),
+    Variation(
+        "structs-as-args",
+        "args",
+        imports="import msgspec",
+        patterns=_in_classes_like("msgspec.Struct, array_like=True"),
+    ),
+]
+
 THREADS = [
     Variation(
         "thread-subclass",
@@ -260,4 +321,4 @@ OUTPUT = [
     ),
 ]
 
-STYLES = [*LANGUAGE, *THREADS, *TIME_AND_CHANCE, *SAVED_STATE, *OUTPUT]
+STYLES = [*LANGUAGE, *NEWEST_PYTHON, *MESSAGE_CLASSES, *THREADS, *TIME_AND_CHANCE, *SAVED_STATE, *OUTPUT]
