@@ -6,19 +6,20 @@
         world.run(program.main)                # other threads run meanwhile
         print(world.now(), world.events)
 
-The program is unmodified. It uses threading, time, queue, concurrent.futures, sched, random, datetime and logging as
-always. In the world, these modules use a simulated clock and scheduler, in one OS thread.
+The program is unmodified. It uses threading, time, queue, concurrent.futures, sched, random, uuid, datetime and logging
+as always. In the world, these modules use a simulated clock and scheduler, in one OS thread.
 
 Properties of a world:
 
 - Virtual time passes only while all threads wait, except for four microseconds for each scheduling event. So two
   minutes of sleeping take no real time, and computing takes no virtual time.
 - The seed decides which thread runs next. Threads can be preempted when they acquire or release a lock (and so in
-  everything that is built on locks: conditions, events, queues, pools), start a thread, sleep, read a clock, or call
-  `is_alive` of a running thread. Between these points no other thread runs.
+  everything that is built on locks: conditions, events, queues, pools), start a thread, sleep, or call `is_alive` of a
+  running thread. Between these points no other thread runs. Reading a clock is such a point only in a loop that does
+  nothing else.
 - The same seed and program give the same run, event by event, in any process and on any machine. The run can differ if
-  the program depends on the order of a set of strings, or on random numbers of the operating system;
-  `labsim.trace.compare` finds this.
+  the program depends on the order of a set of strings, on files, or on the clock or the random numbers of an installed
+  library; `labsim.trace.compare` finds this.
 - An uncaught exception in a thread goes to the world's own `threading.excepthook`, or to `sys.excepthook` if the thread
   was started through `_thread`. Exceptions that end a test or a debugging session, and Ctrl-C, are raised by `run`,
   whichever thread they occur in, and even if the program catches them.

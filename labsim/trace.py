@@ -18,7 +18,7 @@ Likely causes, the most frequent first:
 - the order of a set, especially of strings: it depends on PYTHONHASHSEED (sort it, or use a dict or a list)
 - sorting or choosing by id() or hash(), or a dict keyed by them
 - random numbers of other libraries, such as numpy: not under the world's seed (use random)
-- a real clock or real state of the machine: os.times, os.getpid, file times, environment variables
+- the real state of the machine: os.getpid, file times, environment variables
 - state kept between trials outside the program's own modules, such as files"""
 
 

@@ -24,13 +24,10 @@ CLOCK_STARTS = {"monotonic": _MONOTONIC_START / SECOND, "time": _WALL_START / SE
 
 
 def _clock(s: Scheduler, start: int) -> tuple[Callable[[], float], Callable[[], int]]:
-    """Return two functions that read a clock, in seconds and in nanoseconds.
-
-    Reading the clock is a scheduling point, so that a loop which polls the clock comes to an end.
-    """
+    """Return two functions that read a clock, in seconds and in nanoseconds."""
 
     def nanoseconds() -> int:
-        s.point("clock")
+        s.note_clock_read()
         offset = s.current.clock_offset
         return start + s.now() + (offset() if offset else 0)
 
@@ -84,10 +81,10 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
 
 
 def process_times(s: Scheduler) -> os.times_result:
-    """`os.times`, with `elapsed` in virtual time. The CPU times stay real, for programs that measure them."""
-    real = os.times()
-    elapsed = (_MONOTONIC_START + s.now()) / SECOND
-    return os.times_result((real.user, real.system, real.children_user, real.children_system, elapsed))
+    """`os.times`, in virtual time."""
+    cpu, _ = _clock(s, 0)
+    monotonic, _ = _clock(s, _MONOTONIC_START)
+    return os.times_result((cpu(), 0.0, 0.0, 0.0, monotonic()))
 
 
 @contextmanager

@@ -30,7 +30,7 @@ from labsim.scheduler.thread_dump import frames_of_program, place_in_program
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
-_OS_PREFIXES = ("exec", "fork", "popen", "posix_spawn", "spawn", "startfile", "system")
+_OS_PREFIXES = ("exec", "fork", "popen", "posix_spawn", "spawn", "startfile", "system", "timerfd")
 
 MODULES = {
     "asyncio": ("Runner", "get_event_loop", "new_event_loop", "run"),

@@ -92,6 +92,8 @@ EVENT_COST_NS = 4_000
 BUSY_EVENTS = 100_000
 MAX_EVENT_COST_NS = 16 * EVENT_COST_NS
 
+MAX_FREE_READS = 1000  # of the clock without an event between them, as when a program prints a line for each log entry
+
 MAX_STRETCH = 1000  # events until a preemption even with switch=0: a polling loop must let others run
 
 # Python collects garbage depending on allocations in the whole process. Finalizers (an executor's, for instance) may
@@ -144,8 +146,9 @@ class Scheduler:
 
     # Without slots, locks take 20 % longer: Python is slower with objects that have more than 30 attributes.
     __slots__ = (
-        "__weakref__", "_by_priority", "_collect_at", "_draws", "_events", "_idle_at", "_latency_bits", "_limit",
-        "_lowest_priority", "_next_check", "_patience", "_pool", "_report", "_root", "_signal_latencies",
+        "__weakref__", "_by_priority", "_collect_at", "_draws", "_events", "_idle_at", "_last_read_at",
+        "_latency_bits", "_limit", "_lowest_priority", "_next_check", "_patience", "_pool", "_reads_in_a_row",
+        "_report", "_root", "_signal_latencies",
         "_start_latencies", "_starter_latencies", "_starters", "_stretches", "_timer_latencies", "_timers_set",
         "_until_switch", "_watched", "before_acquire", "closed", "current", "event_cost", "failure", "hashed",
         "is_examining", "left", "locks", "main", "observer", "on_busy", "on_sleeping_holder", "on_start", "os_thread",
@@ -219,6 +222,7 @@ class Scheduler:
         self.left = self.stretch_end = 0
         self._events = 0  # at the end of the stretch
         self._idle_at = 0  # the number of events when no thread could run the last time
+        self._last_read_at = self._reads_in_a_row = 0  # of the clock: the number of events then, and reads since then
         self._until_switch = 0  # events from the end of this stretch to the next drawn preemption
         if self.trace is not None:
             self.trace.clear()
@@ -236,6 +240,18 @@ class Scheduler:
 
     def events(self) -> int:
         return self._events - self.left
+
+    def note_clock_read(self) -> None:
+        """Reading the clock leaves a run unchanged, so that a debugging line does not hide a failure.
+
+        Only a loop that polls the clock, and does nothing else, passes scheduling points. It would never end otherwise.
+        """
+        if self._events - self.left != self._last_read_at:
+            self._reads_in_a_row = 0
+        self._reads_in_a_row += 1
+        if self._reads_in_a_row > MAX_FREE_READS:
+            self.point("clock")
+        self._last_read_at = self._events - self.left
 
     def _new_stretch(self) -> bool:
         """Begin the next stretch of events. Return whether the last one ended in a drawn preemption."""

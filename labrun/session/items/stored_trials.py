@@ -56,7 +56,7 @@ class StoredTrials:
             return ""
         return (
             f"{trial.test} has failed with this seed before, and passes now. An edit that takes a lock or "
-            "reads the clock changes the run, so confirm the fix with --trials 50"
+            "draws a random number changes the run, so confirm the fix with --trials 50"
         )
 
     def add(self, trial: TrialId, record: Record) -> None:

@@ -661,8 +661,9 @@ def test_spinning_thread_is_stopped_and_named(program: Open, function: str, name
 def test_slow_import_does_not_raise_spin(program: Open) -> None:
     source = """
         import os
-        end = os.times().user + 0.2
-        while os.times().user < end: pass
+        import sys
+        end = sys.modules["time"].process_time() + 0.2
+        while sys.modules["time"].process_time() < end: pass
         def main(): return "loaded"
     """
     with program(source, spin=0.1) as (world, module):
@@ -717,10 +718,11 @@ def test_computing_at_a_debugger_prompt_does_not_raise_spin(tmp_path: Path) -> N
     (tmp_path / "program.py").write_text(
         HEADER
         + dedent("""
-            import os, pdb
+            import pdb, sys
             def compute(seconds):
-                end = os.times().user + seconds
-                while os.times().user < end: pass
+                cpu_time = sys.modules["time"].process_time
+                end = cpu_time() + seconds
+                while cpu_time() < end: pass
             def work():
                 secret = 42
                 breakpoint()

@@ -683,8 +683,9 @@ def test_long_2A(make_config):
     with make_config(3) as cfg:
         cfg.begin("Test (2A): 0.2 s of CPU time")
         for _ in range(4):
-            end = sum(os.times()[:2]) + 0.05
-            while sum(os.times()[:2]) < end:
+            real = __import__("sys").modules["time"]
+            end = real.process_time() + 0.05
+            while real.process_time() < end:
                 pass
             cfg.sleep(0.1)
         cfg.end()
