@@ -1,6 +1,7 @@
 """From a finished trial to the findings that its record keeps. `explain` has the whole sequence.
 
     reruns        the hidden runs that add a journal and a recording
+    differences   whether a rerun has repeated the run, and where it has not
     stored_form   a finding's sentence, facts and code
     sanitizing    make a solution's values fit for a record
     excerpts      the statements around a line, with their values

@@ -5,12 +5,12 @@ Recording takes time, so a rerun records only the seconds and the pieces of the 
 
 from __future__ import annotations
 
-import re
 import traceback
 from dataclasses import replace
 from typing import Any
 
 from labrpc.harness.failures import kind_of
+from labrun.explain.differences import ending_of, first_difference
 from labrun.record import cause_of, message_of, without_numbers
 from labrun.run.evidence import has_facts
 from labrun.run.floods import first_flood
@@ -50,31 +50,15 @@ def rerun(result: TrialResult, test: LabTest, *, all_pieces: bool = True) -> Tri
 def repeat(result: TrialResult, test: LabTest, **changes: Any) -> TrialResult:
     """Repeat a trial with other settings. If it ends in the same way, take its journal and its recording."""
     again = _run_again(result, test, keep_journal=True, **changes)
-    first, second = _ending(result), _ending(again)
-    if first == second:
+    if ending_of(result) == ending_of(again):
         seen = replace(result.seen, locked_call=again.seen.locked_call, wake_ups=again.seen.wake_ups)
         # The rules refer to events by their numbers, so they come from the same run as the journal.
         return replace(result, journal=again.journal, rules=again.rules, recording=again.recording, seen=seen)
-    reason = (
-        "The trial was repeated to record its journal, but it ended differently: the first run ended with "
-        f"{first}, the second with {second}.\n"
-        "A seed repeats a trial exactly, unless the solution has another source of randomness. "
-        "--sim-check finds it; if it finds none, please report this."
-    )
-    return replace(result, is_repeatable=False, journal_error=reason if result.journal is None else "")
+    return replace(result, difference=first_difference(result, again))
 
 
 def _run_again(result: TrialResult, test: LabTest, **changes: Any) -> TrialResult:
     return run_trial(replace(result.settings, is_hidden=True, sim_check=False, **changes), test)
-
-
-def _ending(result: TrialResult) -> str:
-    """Describe how a run ended. Equal runs have equal descriptions, without the addresses of objects."""
-    figures = f", after {result.trial.figures}" if result.trial else ""
-    if result.error is None:
-        return f"a pass{figures}"
-    message = re.sub(r"0x[0-9a-f]+|\b[0-9a-f]{5,}\b", "...", message_of(result.error))
-    return f"{cause_of(result.error)}: {message}{figures}"
 
 
 def _window_that_matters(result: TrialResult, stuck_since: float | None) -> Window:

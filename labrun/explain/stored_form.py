@@ -20,8 +20,6 @@ from labwatch.findings.locate import facts_of_report, locate, main_finding, most
 from labwatch.findings.wording import quote, word, word_briefly
 from labwatch.source import Line
 
-NOT_REPEATABLE = "field changes are not shown, because a repetition ended differently; --sim-check finds out why"
-
 
 def store_failure(findings: Sequence[Finding], lines: Sequence[Highlight], result: TrialResult) -> StoredFinding:
     """Return a failure with the name of its mistake, and with the facts, the code and the table of its report."""
@@ -115,8 +113,6 @@ def _with_evidence(
 
 def _why_facts_are_missing(result: TrialResult) -> str:
     """Return a sentence if the attempt to record the trial has gone wrong, or else ""."""
-    if not result.is_repeatable:
-        return NOT_REPEATABLE
     if result.recording and result.recording.error and has_facts(result.error):
         return shown(no_facts(result.recording.error))
     return ""

@@ -1,12 +1,16 @@
-"""The two kinds of scenario as the bodies of a test (labrun.run.trial_settings.Body)."""
+"""Scenarios as the bodies of a test (labrun.run.trial_settings.Body).
+
+Only a walk's first run decides which lines it has. Each later run executes the code that the report prints.
+"""
 
 from __future__ import annotations
 
+import copy
 import functools
 import inspect
 import traceback
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from types import CodeType
 from typing import Any
 
@@ -23,6 +27,8 @@ __tracebackhide__ = True
 # when its time has grown by this factor. It may go on after a broken rule, and shrinking removes those lines first.
 QUESTION_GROWTH = 1.5
 
+_FILE = "<scenario>"
+
 
 class ScenarioBody(ABC):
     """Runs a scenario, and keeps the Config of its last run."""
@@ -32,6 +38,10 @@ class ScenarioBody(ABC):
     @property
     @abstractmethod
     def code(self) -> str: ...
+
+    def again(self) -> ScenarioBody:
+        """Return a body that repeats the last run, and leaves this one's facts alone."""
+        return copy.copy(self)
 
     def run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
         """Raise what the harness raises. If it trips over its own assertion, the failure has the cause "harness"."""
@@ -71,8 +81,25 @@ class WrittenBody(ScenarioBody):
         self.result = self._function(make_config, *self._arguments)
 
 
+class PrintedWalk(ScenarioBody):
+    """Executes the `with` statement of a printed test. `setup` calls make_config, and `lines` are the steps."""
+
+    def __init__(self, setup: str, lines: Sequence[str]) -> None:
+        self._statement = "\n    ".join([f"with {setup} as cfg:", *(lines or ["pass"])])
+
+    @property
+    def code(self) -> str:
+        return self._statement
+
+    def _run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
+        exec(compile(self.code, _FILE, "exec"), {"make_config": make_config})
+
+
 class WalkBody(ScenarioBody):
-    """Executes a walk until a rule is broken, or to its end. `executed` includes a line that has failed."""
+    """Executes a drawn walk until a rule is broken, or to its end. `executed` includes a line that has failed.
+
+    Between the lines, it must pass no scheduling point, because the printed test does nothing there.
+    """
 
     def __init__(self, walk: Scenario, walks: Walks, *, is_patient: bool) -> None:
         self.executed: list[str] = []
@@ -85,6 +112,9 @@ class WalkBody(ScenarioBody):
     @property
     def code(self) -> str:
         return "\n".join(self._lines)
+
+    def again(self) -> ScenarioBody:
+        return PrintedWalk(self._lines[0], self.executed)
 
     def _run(self, run: TrialRun, make_config: Callable[..., Any]) -> None:
         self.executed, self.times = [], []
@@ -107,4 +137,4 @@ _source_of = functools.cache(inspect.getsource)
 
 @functools.lru_cache(maxsize=10_000)
 def _compiled(line: str) -> CodeType:
-    return compile(line, "<scenario>", "eval")
+    return compile(line, _FILE, "eval")

@@ -16,9 +16,10 @@ from typing import Any, Literal
 
 from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import explain
+from labrun.explain.differences import ending_of
 from labrun.explain.similar_failure import symptom_of
 from labrun.hunt.activity import Activity
-from labrun.hunt.bodies import ScenarioBody, WalkBody, WrittenBody
+from labrun.hunt.bodies import PrintedWalk, ScenarioBody, WalkBody, WrittenBody
 from labrun.hunt.plan import Plan, hunts_of
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.walks import FINISH, tidy
@@ -64,6 +65,9 @@ class Outcome:
     unreached_stalls: Sequence[StallLine] = ()  # the lines of its stalls that no thread has reached
     seconds: float = field(default=0.0, compare=False)  # of real time
     work: int = field(default=0, compare=False)  # scheduling events
+    ending: str = ""  # see labrun.explain.differences
+    failed_run: TrialResult | None = field(default=None, compare=False, repr=False)  # in case no rerun repeats it
+    has_repeated: bool | None = field(default=None, compare=False)  # in a rerun; None until there has been one
     # Of a walk:
     lines: Sequence[str] = ()  # the executed ones
     line_times: Sequence[float] = ()  # s, at which each of them began
@@ -162,6 +166,10 @@ class Target:
             return WrittenBody(self.plan.written[scenario.name].function_of(scenario), scenario.arguments)
         return WalkBody(scenario, self.plan.walks, is_patient=is_patient)
 
+    def body_to_repeat(self, outcome: Outcome) -> ScenarioBody:
+        scenario = outcome.scenario
+        return self.body_of(scenario) if scenario.name else PrintedWalk(scenario.lines[0], outcome.lines)
+
     def settings_for(self, scenario: Scenario, seed: int, **changes: Any) -> TrialSettings:
         settings = TrialSettings(
             self.solutions,
@@ -193,8 +201,9 @@ def execute(
     result = run_scenario(settings)
     error = result.error
     outcome = Outcome(scenario, seed, notes=result.notes, seconds=time.monotonic() - began, work=result.length.events)
+    outcome.ending = ending_of(result)
     if error is not None:
-        outcome.message = message_of(error)
+        outcome.failed_run, outcome.message = result, message_of(error)
         kind = error.rule if isinstance(error, PaperBroken) else without_numbers(outcome.message)
         outcome.kind, outcome.is_harm = (cause_of(error), kind), is_harm(error)
     if result.stalls:

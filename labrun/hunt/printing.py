@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import ast
 import inspect
+import textwrap
 
 from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.scenario import Scenario
@@ -40,8 +41,7 @@ def as_test(target: Target, outcome: Outcome) -> str:
         body = _body_of(target.plan.written[scenario.name], scenario)
     else:
         body = [f"    # {line}" for line in target.plan.walks.explain_numbers(outcome.lines)]
-        body.append(f"    with {scenario.lines[0]} as cfg:")
-        body += [f"        {line}" for line in outcome.lines or ["pass"]]
+        body.append(textwrap.indent(target.body_to_repeat(outcome).code, "    "))
     return "\n".join([*head, *body, ""])
 
 

@@ -82,8 +82,7 @@ class TrialResult:
 
     # labrun.explain.reruns sets these fields when it repeats the trial.
     omits_base: bool = False  # whether the recording lacks the first of several pieces
-    is_repeatable: bool = True  # False if a repetition has ended differently
-    journal_error: str = ""  # why the journal is missing
+    difference: str = ""  # a sentence, if a rerun has ended differently
     all_changes: Recording | None = None  # for a picture, while `recording` has what the explanation needs
     needs_stalls: bool | None = None  # whether the failure vanishes without its stalls; None if that was not tried
     needless_stalls: tuple[str, ...] = ()  # each "PATH:LINE" without whose stalls the trial fails in the same way
@@ -244,7 +243,7 @@ def _usable_recording(result: TrialResult) -> Recording | None:
     """Return the trial's recording, unless it is incomplete, shows another run, or cannot explain the error."""
     if result.recording is None or result.recording.error is not None:
         return None
-    if not result.is_repeatable or not has_facts(result.error):
+    if result.difference or not has_facts(result.error):
         return None
     return result.recording
 

@@ -8,7 +8,6 @@ A caller that must reach the trial while it runs, such as pytest's item, uses th
 
 from __future__ import annotations
 
-import copy
 import pkgutil
 import warnings
 from abc import ABC, abstractmethod
@@ -109,7 +108,7 @@ class TrialRun(ABC):
                 is_hidden=True,
                 window=None,
                 sim_check=False,
-                body=copy.copy(s.body),  # a body keeps the facts of its last run
+                body=s.body and s.body.again(),
             )
         )
         with suppress(Exception), _hidden():

@@ -50,6 +50,9 @@ class Body(Protocol):
     def run(self, run: Any, make_config: Callable[..., Config]) -> None:
         """`run` is the TrialRun that calls this method."""
 
+    def again(self) -> Body:
+        """Return a body that repeats the last run."""
+
 
 class Window(NamedTuple):
     """When to record the changes of fields, in seconds since the trial began, and how. The default is everything."""

@@ -1,7 +1,8 @@
 """Run the hunt of one pytest item, and report it.
 
 A failure has a Record like that of any lab test. Its report shows the scenario as a lab test, and a command that
-repeats it in any folder: with a seed if that leads to this very run, and otherwise with a file that has the test.
+repeats it in any folder: with a seed if that leads to this very run, and otherwise with a file that has the test. The
+file's command is printed only after a rerun of its code has ended in the same way.
 
 All runs of the search are hidden. A user's hunt then runs the reported scenario once more, with her prints and
 breakpoints, and another hidden run records it for the explanation.
@@ -26,6 +27,7 @@ from labrpc.harness.stacks.threads import Place
 from labrpc.harness.wording import counted, shown
 from labrun.check.result_store import SavedScenario, digest
 from labrun.explain import explain
+from labrun.explain.differences import describe_difference, ending_of, first_difference
 from labrun.explain.reruns import try_without_stalls
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Outcome, Target
@@ -143,7 +145,11 @@ class HuntRunner(ItemRunner):
         """Keep a failure safe before it is recorded or shrunk."""
         assert outcome.kind is not None
         record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
-        keep_unexplained(self.item.config, record.changed(repeat=self.command(outcome)), to_saved(outcome))
+        if self.target.seed_for(outcome) is not None:  # a file's command would need a rerun first
+            record = record.changed(repeat=self.command(outcome))
+        else:
+            record = record.changed(repeat="")
+        keep_unexplained(self.item.config, record, to_saved(outcome))
         self._has_kept_failure = True
 
     # --- earlier failures ---
@@ -195,12 +201,11 @@ class HuntRunner(ItemRunner):
         self.run_visibly(outcome)
         with self.progress_line.showing_time("explaining the failure"):
             self.repeat_with_journal(outcome, Window())
-            if self.hunt.has_time_to_explain(outcome):
+            if outcome.has_repeated and self.hunt.has_time_to_explain(outcome):
                 self.result = try_without_stalls(self.result, LabTest())
             self.notes += [*self.result.notes, *self.result.notes_on_failure]
             failure = HuntFailure(outcome, self._stack_of_error() or self._rest_of_message(), self._origin_of(found))
-            result = replace(self.result, error=failure) if self.result.error is None else self.result
-            self.explained.failure = explain(result).findings
+            self.explained.failure = explain(self.result).findings
         return failure
 
     def _origin_of(self, found: HuntFinding) -> str:
@@ -231,12 +236,22 @@ class HuntRunner(ItemRunner):
 
     def settings_of(self, outcome: Outcome) -> TrialSettings:
         """Return the settings that repeat an outcome, and keep its journal."""
-        rules = frozenset(outcome.reported_rules)
-        return self.target.settings_for(outcome.scenario, outcome.seed, keep_journal=True, reported_rules=rules)
+        settings = self.target.settings_for(outcome.scenario, outcome.seed, keep_journal=True)
+        body = self.target.body_to_repeat(outcome)
+        return replace(settings, body=body, reported_rules=frozenset(outcome.reported_rules))
 
     def repeat_with_journal(self, outcome: Outcome, window: Window | None) -> None:
-        """Repeat an outcome in a hidden run, which gives the `result`."""
-        self.result = run_trial(replace(self.settings_of(outcome), window=window, is_hidden=True))
+        self.result = self._rerun(outcome, window)
+
+    def _rerun(self, outcome: Outcome, window: Window | None) -> TrialResult:
+        """Repeat an outcome in a hidden run. If a failure does not repeat, return its original run."""
+        again = run_trial(replace(self.settings_of(outcome), window=window, is_hidden=True))
+        outcome.has_repeated = ending_of(again) == outcome.ending
+        if outcome.has_repeated:
+            return again
+        if original := outcome.failed_run:
+            return replace(original, difference=first_difference(original, again))
+        return replace(again, difference=describe_difference(outcome.ending, ending_of(again)))
 
     def _rest_of_message(self) -> list[str]:
         if self.error is None:
@@ -285,14 +300,18 @@ class HuntRunner(ItemRunner):
     # --- the record ---
 
     def command(self, outcome: Outcome) -> str:
-        """Return a command that repeats a run, and needs nothing from the cache."""
+        """Return a command that repeats a run, and needs nothing from the cache. Return "" if there is none."""
         seed = self.target.seed_for(outcome)
-        if seed is None:
-            try:
-                return command_for_file(self.item.config, self._ignoring(outcome), self._save_as_test(outcome))
-            except OSError:  # the report asks the user to save the test under this name
-                return command_for_file(self.item.config, self._ignoring(outcome), Path("test_scenario.py"))
-        return self._command_with_seed(outcome.scenario.name or self.target.test, ONE_WALK, seed, outcome)
+        if seed is not None:
+            return self._command_with_seed(outcome.scenario.name or self.target.test, ONE_WALK, seed, outcome)
+        if outcome.has_repeated is None:
+            self._rerun(outcome, None)
+        if not outcome.has_repeated:
+            return ""
+        try:
+            return command_for_file(self.item.config, self._ignoring(outcome), self._save_as_test(outcome))
+        except OSError:  # the report asks the user to save the test under this name
+            return command_for_file(self.item.config, self._ignoring(outcome), Path("test_scenario.py"))
 
     def _command_with_seed(self, name: str, amount: Amount, seed: int, outcome: Outcome) -> str:
         settings = replace(self._ignoring(outcome), hunt=amount, seeds=Seeds(seed))
@@ -315,7 +334,7 @@ class HuntRunner(ItemRunner):
             return record.changed(
                 seed=seed if (seed := self.target.seed_for(found.first)) is not None else hunt.seed,
                 story=as_test(self.target, found.outcome),
-                repeat=self.command(found.outcome),
+                repeat=self.command(found.outcome) or self.command(found.first),
                 situation=self.target.plan.situation_of(found.outcome.scenario),
                 failure_kind=kind_of(self.error),
                 breaks_safety=found.outcome.is_harm or record.breaks_safety,

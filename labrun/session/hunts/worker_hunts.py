@@ -21,7 +21,6 @@ from labrun.session.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.session.items import WORKER
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.trial_report import whole_message
-from labrun.session.items.unexplained import plain_failure
 
 __tracebackhide__ = True
 
@@ -145,10 +144,7 @@ class CheckHunt(HuntRunner):
     def report_symptoms(self, outcome: Outcome) -> None:
         if self.error is not None:
             self.explained.failure = explain(self.result).findings
-        if outcome.kind and self.error is None:  # its repetition has ended differently
-            record = plain_failure(self.item, self.settings, outcome.kind[0], outcome.message)
-        else:
-            record = ItemRunner.record(self, self.error)
+        record = ItemRunner.record(self, self.error)
         warnings = (warning_of(kind, text) for kind, text in outcome.warnings.items())
         record = record.with_findings([*(each for each in record.all_findings if not each.cost), *warnings])
         has_problem = not record.passed or record.all_findings

@@ -250,7 +250,7 @@ class Explaining:
         if similar is None or similar.error is None:
             return None
         explanation = explain(similar, test)
-        if not explanation.result.is_repeatable:
+        if explanation.result.difference:
             return None
         settings = replace(self._settings, sim=True, seeds=Seeds(similar.settings.seed - self._lab_item.node.trial))
         record = plain_failure(self._item, settings, cause_of(similar.error), whole_message(similar.error))

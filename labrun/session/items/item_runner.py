@@ -13,7 +13,7 @@ from labrpc.harness.stacks.thread_report import describe_deadlock
 from labrpc.harness.wording import shown
 from labrun.explain.sanitizing import stored
 from labrun.record import Record, cause_of, is_harm, message_of
-from labrun.report.stored_finding import StoredFinding, first_wrong_step, likely_cause
+from labrun.report.stored_finding import NO_FAILURE, StoredFinding, first_wrong_step, likely_cause
 from labrun.run.busy_machine import TooBusy
 from labrun.run.trial_id import TrialId
 from labrun.run.trial_result import TrialResult
@@ -83,6 +83,8 @@ class ItemRunner(ABC):
         broken = rules.broken if rules and not has_warned_of_rules else ()
         of_rules = (stored(finding, finding.observation, "rules") for finding in broken)
         of_failure = self.explained.failure if failed else ()
+        if failed and self.result.difference:  # the last cause, so that the facts of the run itself lead the report
+            of_failure = (*(of_failure or [NO_FAILURE]), likely_cause(self.result.difference))
         findings = *of_failure, *of_rules, *self.warnings, *self.explained.findings
         return record.changed(similar=self.explained.similar).with_findings(findings)
 

@@ -84,7 +84,7 @@ class TrialReport:
         self._races = result.seen.races
         self._solutions = result.settings.solutions
         self._rules = result.rules if error is None else result.checked_rules
-        self._journal_error = result.journal_error  # why the journal or its file is missing
+        self._journal_error = ""  # why the journal's file is missing
         self._picture_error = ""  # why the picture is missing
 
     def complete(self, report: pytest.TestReport, problem: Record | None) -> TerminalDetails:
@@ -272,8 +272,9 @@ class TrialReport:
         picture = (report_folder(self._config) or Path()) / record.picture if record.picture else ""
         shared_state = shared(self._solutions.base, only_used=not self._settings.isolate)
         run_scenario = shell.join(["pytest", "test_scenario.py", *self._settings.repeatable])
+        story = "the steps of this run" if self._result.difference else f"{SCENARIO}, and run: {run_scenario}"
         return [
-            (f"{SCENARIO}, and run: {run_scenario}", record.story),  # only after a hunt
+            (story, record.story),  # only after a hunt
             ("the test so far", "\n".join(self._events())),
             ("no journal", self._journal_error),
             ("the paper's rules", "\n".join(self._rule_lines())),

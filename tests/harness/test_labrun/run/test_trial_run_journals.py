@@ -148,7 +148,7 @@ def test_repetition_of_a_failure_gives_the_same_journal(paper: str) -> None:
     kept = run_failing(virtual(raft, keep_journal=True), Exception, match="claims to be leader")
     assert first.journal is None
     repeated = repeat(first, LabTest())
-    assert not repeated.journal_error
+    assert not repeated.difference
     assert lines(repeated.journal) == lines(kept.journal)
 
 
@@ -161,7 +161,7 @@ def test_address_in_a_message_is_no_difference(tmp_path: Path, address: str) -> 
     )
     result = run_failing(virtual(raft), Exception, match="wrong: ")
     result = repeat(result, LabTest())
-    assert not result.journal_error
+    assert not result.difference
 
 
 def test_failures_that_differ_in_addresses_are_of_one_kind() -> None:
@@ -179,9 +179,7 @@ def test_differing_repetition_gives_no_journal(tmp_path: Path) -> None:
     )
     result = run_failing(virtual(raft), Exception, match="time 1")
     result = repeat(result, LabTest())
-    difference = result.journal_error
-    assert "the first run ended with died: ValueError: time 1, after " in difference
-    assert ", the second with died: ValueError: time 2, after " in difference
+    assert re.search("this run had `.*time 1.*`, the rerun `.*time 2", result.difference)
     assert result.journal is None
 
 
@@ -322,7 +320,7 @@ def test_repetition_for_the_journal_skips_breakpoints(monkeypatch: pytest.Monkey
     before = len(stops)
     assert before > 0
     result = repeat(result, LabTest())
-    assert not result.journal_error
+    assert not result.difference
     assert len(stops) == before
 
 

@@ -132,7 +132,7 @@ class Jobs:
     def explanation(self, test="test_checks", recorded=True, **options):
         result = run_failing(self.trial(test, keep_journal=True, **options))
         found = explain(result, LabTest() if recorded else None)
-        assert found.result.is_repeatable
+        assert not found.result.difference
         return found
 
     def inspection(self, test="test_checks_nothing"):
