@@ -1,12 +1,13 @@
 """`pytest --check`: run all of the lab's checks, print each mistake when it is found, and answer "Am I done?".
 
 session        the pytest plugin, which runs the check in place of the collected tests
-selection      the selected tests, by their parts, and the files on which their results depend
+selection      the selected tests, by their parts, and the files of their code
 checks         the kinds of runs: the tests, a hunt or inspections, the race detector, isolated servers, real threads
 queue          the trials that "Done" needs, in the order in which they run
 runner         runs the queue on all cores, until it is empty or the check must stop
 jobs           a job is a session of pytest in a worker (labrun.check.worker)
 workers        the processes, each of which runs one job after another
+used_files     the other files on which passes depend, as the workers observe them
 interruptions  signals and changed files, which end the check early
 results        this check's entries and verdicts, and their connection to the store (labrun.check.result_store)
 entries        what a record shows, and which entries belong to one mistake

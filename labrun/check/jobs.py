@@ -6,6 +6,7 @@ import signal
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
@@ -14,8 +15,10 @@ from labrun.check.checks import HUNT, Check, SelectedPart
 from labrun.check.queue import Item
 from labrun.check.worker.exchange import (
     CURRENT,
+    FILE_USES,
     OUTCOMES,
     UNEXPLAINED,
+    FileUse,
     Skip,
     Task,
     WorkerOutcome,
@@ -31,6 +34,7 @@ from labrun.session.items.claims import EarlierExplanation
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")
 # These signals come from outside, so the running trial is not blamed. A crash has other signals, such as SIGSEGV.
 KILLING_SIGNALS = ("SIGKILL", "SIGTERM", "SIGHUP")
+MIN_FREE_BYTES = 256_000  # a worker that fails frees a little, such as the output of its trial
 
 _decoder = msgspec.json.Decoder(WorkerOutcome | Tried | Skip)
 
@@ -97,6 +101,22 @@ class EarlyEnd(NamedTuple):
     is_refused: bool = False  # whether pytest has ended by itself before the first trial
 
 
+class _Lines:
+    """Reads the whole lines that another process appends to a file."""
+
+    def __init__(self, file: Path) -> None:
+        file.touch()
+        self._file = file.open("rb", buffering=0)
+        self._unread = b""
+
+    def new(self) -> list[bytes]:
+        *lines, self._unread = (self._unread + self._file.read()).split(b"\n")
+        return lines
+
+    def close(self) -> None:
+        self._file.close()
+
+
 class RunningJob:
     """A job in a worker.
 
@@ -128,8 +148,8 @@ class RunningJob:
             scenarios=tuple(item.stored_scenario for item in job.items if item.stored_scenario),
             written=dict(job.written),
         ).write(self._folder)
-        self._outcomes = (self._folder / OUTCOMES).open("w+b")
-        self._unread = b""
+        self._outcomes = _Lines(self._folder / OUTCOMES)
+        self._file_uses = _Lines(self._worker.folder / FILE_USES)
         plugins = [*worker_arguments(self._folder), *(f"-pno:{name}" for name in UNWANTED_PLUGINS)]
         self._worker.begin([*plugins, *arguments, *job.options])
 
@@ -138,9 +158,8 @@ class RunningJob:
 
     def news(self) -> list[tuple[Item, WorkerOutcome | Tried | Skip]]:
         """Return the outcomes since the last call, each with its item."""
-        *lines, self._unread = (self._unread + self._outcomes.read()).split(b"\n")
         news: list[tuple[Item, WorkerOutcome | Tried | Skip]] = []
-        for outcome in map(_decoder.decode, lines):
+        for outcome in map(_decoder.decode, self._outcomes.new()):
             item = self._item_of(outcome)
             if item is None:  # the end of a hunt repeats what it has reported
                 continue
@@ -150,6 +169,16 @@ class RunningJob:
             if ends_item(outcome):
                 self.waiting.remove(item)
         return news
+
+    def file_uses(self) -> list[FileUse]:
+        """Return the notes since the last call. The first call also returns those of the worker's earlier jobs."""
+        return [msgspec.json.decode(line, type=FileUse) for line in self._file_uses.new()]
+
+    def check_disk(self) -> None:
+        """Raise OSError if the disk is full, which may have failed a trial or ended the worker."""
+        probe = self._worker.folder / "probe"
+        probe.write_bytes(bytes(MIN_FREE_BYTES))
+        probe.unlink()
 
     def _item_of(self, outcome: WorkerOutcome | Tried | Skip) -> Item | None:
         """Return the waiting item of an outcome. A hunt runs its items in their order."""
@@ -189,4 +218,5 @@ class RunningJob:
     def close(self) -> None:
         """End the job. If it still runs, its worker ends, too."""
         self._outcomes.close()
+        self._file_uses.close()
         self._workers.give_back(self._worker, is_sound=self.has_ended() and not self.waiting)

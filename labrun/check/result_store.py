@@ -4,6 +4,8 @@
 step or a warning. --hunt repeats the problems of its scenarios. `--seed last`, `--seed failed` and --lf take their
 seeds from here (labrun.session.command_line.seeds).
 
+A problem that has passed is *retired*. It stays with the version that had it, and comes back when an edit is undone.
+
 A result says only what has run, so nothing can be printed from it as if it had just happened. Each change appends one
 line to the file. So a run that is killed loses nothing, and several runs can share the store.
 """
@@ -16,7 +18,7 @@ import os
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import Literal, NamedTuple, Protocol
 
 import msgspec
 import pytest
@@ -27,8 +29,10 @@ from labrun.record import without_numbers
 from labrun.report.tally import FAILURES, Verdict
 from labrun.solution import pinned_files
 
-FORMAT = 5
+FORMAT = 6
 """Raise this number if a stored result, scenario or seed would mean something else. A run ignores other formats."""
+
+MAX_VERSIONS = 50  # of the code, and of the contexts, about which the store keeps more than the open problems
 
 
 def digest(value: object) -> str:
@@ -69,7 +73,7 @@ class StoredResult(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     trial: int = 0
 
     # Only for a pass in --check:
-    context: str = ""  # a digest of all else on which the pass depends, such as the tests and the lab's version
+    context: str = ""  # names all else on which the pass depends (labrun.check.used_files)
     written: str = ""  # the name of a written scenario
     situation: str = ""  # of one of its cases; "" if all cases have passed
     is_reached: bool = True  # whether the written scenario has reached a situation
@@ -97,11 +101,25 @@ class LastRun(msgspec.Struct, frozen=True, tag=True):
     seed: int  # of its first trial
 
 
-class _Removed(msgspec.Struct, frozen=True, tag=True):
-    result: StoredResult
+Use = Literal["named", "read", "written"]
 
 
-_decoder = msgspec.json.Decoder(StoredResult | LastRun | _Removed)
+class UsedFile(msgspec.Struct, frozen=True, tag=True):
+    """A file on which the passes of a context may depend."""
+
+    context: str
+    path: bytes
+    use: Use
+    digest: str
+
+
+class _Retired(msgspec.Struct, frozen=True, tag=True):
+    problem: StoredResult
+    context: str  # in which it has passed; "" if a newer problem stands for it
+
+
+_Line = StoredResult | LastRun | UsedFile | _Retired
+_decoder = msgspec.json.Decoder(_Line)
 
 
 class ResultStore:
@@ -113,6 +131,8 @@ class ResultStore:
     def __init__(self, file: Path | None) -> None:
         self._file = file
         self._results: dict[StoredResult, None] = {}  # the oldest first
+        self._retired: dict[StoredResult, set[str]] = {}  # with the contexts in which each has passed
+        self._files: dict[UsedFile, None] = {}
         self._lines = 0
         self.last_run: LastRun | None = None
         self._read()
@@ -120,29 +140,62 @@ class ResultStore:
     def __iter__(self) -> Iterator[StoredResult]:
         return iter(self._results)
 
-    def problems_of(self, solution: str) -> list[StoredResult]:
-        """Return the problems of the solution with this name, the newest first."""
-        return [result for result in reversed(self._results) if result.is_problem and result.solution == solution]
+    def problems_of(self, solution: str, version: str = "", context: str = "") -> list[StoredResult]:
+        """Return the problems that a solution must pass, the newest first.
+
+        They are the open ones of the solution with this name, and those of its `version`, whatever its files were
+        called then, that have not passed in this `context`.
+        """
+        problems = [each for each in self._retired if each.version == version and context not in self._retired[each]]
+        for result in self._results:
+            if result.is_problem and (result.solution == solution or (version and result.version == version)):
+                problems.append(result)
+        return problems[::-1]
+
+    def used_files(self, code: str) -> dict[str, list[UsedFile]]:
+        """Return the files of the contexts whose names begin with `code`, the oldest context first."""
+        contexts: dict[str, list[UsedFile]] = {}
+        for file in self._files:
+            if file.context.startswith(code):
+                contexts.setdefault(file.context, []).append(file)
+        return contexts
 
     def add(self, line: StoredResult | LastRun) -> None:
         self._append(line)
 
-    def remove(self, results: Iterable[StoredResult]) -> None:
-        for result in results:
-            self._append(_Removed(result))
+    def add_file(self, file: UsedFile) -> None:
+        if file not in self._files:
+            self._append(file)
+
+    def retire(self, problems: Iterable[StoredResult], context: str) -> None:
+        """Note that some problems have passed in a context."""
+        for problem in problems:
+            self._append(_Retired(problem, context))
 
     def compact(self) -> None:
         """Rewrite the file if most of its lines no longer matter. Call this before a run starts other processes."""
-        self._results.clear()
-        self._read()  # another run may have added lines
-        needed = _still_needed(list(self._results))
-        if self._file is None or self._lines <= 2 * (len(needed) + 1):
+        if self._file is None:
             return
-        lines = [*needed, self.last_run] if self.last_run else needed
+        self._results, self._retired, self._files = {}, {}, {}
+        self._read()  # another run may have added lines
+        lines = self._needed_lines()
+        if self._lines <= 2 * (len(lines) + 1):
+            return
         draft = self._file.with_name(f"draft-{os.getpid()}")
         with contextlib.suppress(OSError):
             draft.write_bytes(b"".join(map(_encode, lines)))
             draft.replace(self._file)
+
+    def _needed_lines(self) -> list[_Line]:
+        needed = dict.fromkeys(_still_needed(list(self._results)))
+        displaced = {result: {""} for result in self._results if result.is_problem and result not in needed}
+        retired = self._retired | displaced
+        versions = _last(problem.version for problem in retired)
+        marks = [_Retired(each, context) for each in retired if each.version in versions for context in retired[each]]
+        contexts = _last(file.context for file in self._files)  # a running check may have no pass yet
+        contexts |= {result.context for result in needed} | {mark.context for mark in marks}
+        files = [file for file in self._files if file.context in contexts]
+        return [*files, *marks, *needed, *([self.last_run] if self.last_run else [])]
 
     def _read(self) -> None:
         try:
@@ -154,20 +207,33 @@ class ResultStore:
             with contextlib.suppress(ValueError, msgspec.MsgspecError):  # as when the disk was full
                 self._apply(_decoder.decode(line))
 
-    def _append(self, line: StoredResult | LastRun | _Removed) -> None:
+    def _append(self, line: _Line) -> None:
         self._apply(line)
-        if self._file:
-            with contextlib.suppress(OSError), self._file.open("ab") as file:
+        if self._file is None:
+            return
+        try:
+            with self._file.open("ab") as file:
                 file.write(_encode(line))
+        except OSError:
+            self._file = None  # a later pass must not be stored without the files on which it depends
 
-    def _apply(self, line: StoredResult | LastRun | _Removed) -> None:
+    def _apply(self, line: _Line) -> None:
         if isinstance(line, LastRun):
             self.last_run = line
-        elif isinstance(line, _Removed):
-            self._results.pop(line.result, None)
+        elif isinstance(line, UsedFile):
+            self._files[line] = None
+        elif isinstance(line, _Retired):
+            self._results.pop(line.problem, None)
+            self._retired.setdefault(line.problem, set()).add(line.context)
         else:
+            self._retired.pop(line, None)
             self._results.pop(line, None)  # so that it becomes the newest
             self._results[line] = None
+
+
+def _last(names: Iterable[str]) -> set[str]:
+    """Return the last MAX_VERSIONS different names."""
+    return set(list(dict.fromkeys(reversed(list(names))))[:MAX_VERSIONS])
 
 
 def _encode(line: object) -> bytes:

@@ -63,14 +63,13 @@ class Results:
         self._tallies: dict[str, Tally] = {}  # by check. A trial's number is its seed
         self._passes: Counter[tuple[str, str]] = Counter()  # of tests and walks, by check and test
         self._written: dict[tuple[str, str], dict[str, bool]] = {}  # by hunt and name: Result.is_reached by situation
-        self._stored: list[tuple[SelectedPart, StoredResult]] = []  # the passes that count
 
     # --- the store ---
 
     def load_passes(self, parts: Sequence[SelectedPart], checks: Iterable[Check]) -> None:
         """Count the passes of earlier checks of the same code."""
         places = {
-            (*self._subjects[part.name], self._address(test), check.options): (part, check, test)
+            (*self._subjects[part.name], self._address(test), check.options): (check, test)
             for check in checks
             for part in parts
             for test in part.tests_of(check)
@@ -82,21 +81,15 @@ class Results:
 
     def problems_in(self, part: SelectedPart) -> dict[str, list[StoredResult]]:
         """Return the stored problems of each test and of the hunt, the newest first."""
-        problems = self._store.problems_of(self._subjects[part.name].solution)
+        problems = self._store.problems_of(*self._subjects[part.name])
         tests = [*part.tests, *part.tests_of(HUNT)]
         return {test: [each for each in problems if each.test == self._address(test)] for test in tests}
 
     def version_of(self, part: SelectedPart) -> str:
         return self._subjects[part.name].version
 
-    def remove(self, problems: Iterable[StoredResult]) -> None:
-        self._store.remove(problems)
-
-    def keep_passes_for(self, subjects: Mapping[str, CodeUnderTest]) -> None:
-        """Let the passes count for a context that the check itself has changed, as when the solution writes a log."""
-        for part, result in self._stored:
-            if subjects[part.name].context != result.context:
-                self._store.add(msgspec.structs.replace(result, context=subjects[part.name].context))
+    def retire(self, part: SelectedPart, problems: Iterable[StoredResult]) -> None:
+        self._store.retire(problems, self._subjects[part.name].context)
 
     def _address(self, test: str) -> str:
         return portable(self._addresses.get(test, test))
@@ -168,10 +161,9 @@ class Results:
         result = self._result(item, seed, context=self._subjects[item.part.name].context, **fields)
         if (result.way, result.settings) == (item.check.options, self.settings):
             self._store.add(result)
-            self._count_pass(item.part, item.check, item.test, result)
+            self._count_pass(item.check, item.test, result)
 
-    def _count_pass(self, part: SelectedPart, check: Check, test: str, result: StoredResult) -> None:
-        self._stored.append((part, result))
+    def _count_pass(self, check: Check, test: str, result: StoredResult) -> None:
         if result.written:
             self._written.setdefault((test, result.written), {})[result.situation] = result.is_reached
         elif result.seed not in (verdicts := self.tally(check).verdicts.setdefault(test, {})):

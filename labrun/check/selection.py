@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import functools
 import hashlib
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -42,6 +43,7 @@ class SelectedTests:
             self._items.setdefault(item.stash[TRIAL].part, []).append(item)
         self.labs = {name: lab_of_item(own[0]) for name, own in self._items.items()}  # by part
         order = dict.fromkeys([*(part.name for lab in (*LABS, *self.labs.values()) for part in lab.parts), ""])
+        self._files_of = functools.cache(self._find_files_of)
         self.parts: list[SelectedPart] = []
         for name in filter(self._items.__contains__, order):
             self.parts.append(self._part(name))
@@ -93,25 +95,26 @@ class SelectedTests:
         solutions = get_settings(self._config).solutions
         return {module for part in self.parts for lab in self._labs_of(part) for module in solutions.of(lab).modules()}
 
-    def code(self) -> set[Path]:
-        """Return the files of the solutions and the tests, without their data."""
-        return {file for part in self.parts for file in self._files_of(part) if file.suffix in CODE}
+    def code(self, part: SelectedPart) -> set[Path]:
+        """Return the files of a part's solutions and tests, without their data."""
+        return {file for file in self._files_of(part) if file.suffix in CODE}
 
-    def subjects(self) -> dict[str, CodeUnderTest]:
-        """Return the store's name for the code of each part. An edit of a later lab leaves the earlier ones alone."""
-        config, solutions = self._config, get_settings(self._config).solutions
-        subjects = {}
-        for part in self.parts:
-            solution = StoredSolution.of(solutions.of(self.labs[part.name]), config.rootpath)
-            context = [lab_version(), running_python(), setting_words(config), _digests(self._files_of(part))]
-            subjects[part.name] = CodeUnderTest(*solution, digest(context))
-        return subjects
+    def named_data(self, part: SelectedPart) -> set[Path]:
+        """Return the other files that this code names."""
+        return {file for file in self._files_of(part) if file.suffix not in CODE}
+
+    def subject(self, part: SelectedPart) -> CodeUnderTest:
+        """Return the store's name for the code of a part. An edit of a later lab leaves the earlier ones alone."""
+        config = self._config
+        solution = StoredSolution.of(get_settings(config).solutions.of(self.labs[part.name]), config.rootpath)
+        context = [lab_version(), running_python(), setting_words(config), _digests(self.code(part))]
+        return CodeUnderTest(*solution, digest(context))
 
     def _labs_of(self, part: SelectedPart) -> set[Lab]:
         """Tests without a part may belong to several labs."""
         return {self.labs[part.name]} if part.name else set(map(lab_of_item, self._items[part.name]))
 
-    def _files_of(self, part: SelectedPart) -> set[Path]:
+    def _find_files_of(self, part: SelectedPart) -> set[Path]:
         solutions = get_settings(self._config).solutions
         files = {file for lab in self._labs_of(part) for solution in solutions.of(lab) for file in solution.files()}
         return files | _files_of_tests({item.path for item in self._items[part.name]}, self._config.rootpath)

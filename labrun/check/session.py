@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import errno
 import math
 import shlex
 import shutil
+import tempfile
 import time
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
@@ -16,7 +18,6 @@ import pytest
 from labrpc.harness.wording import listed
 from labrun.check.checks import HUNT, checks_for
 from labrun.check.course_python import NoRuff, syntax_errors_in_grading
-from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.junit import junit_reports
 from labrun.check.live_view import LiveView
@@ -26,6 +27,7 @@ from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import CheckSummary
 from labrun.check.selection import SelectedTests, lab_of_item
+from labrun.check.used_files import UsedFiles
 from labrun.check.workers import WorkerPool
 from labrun.installation import pytest_internals
 from labrun.installation.cores import usable_cores
@@ -59,9 +61,11 @@ class CheckSession:
         self._selection = [*self._paths, *_words("-m", config.option.markexpr), *_words("-k", config.option.keyword)]
         self._cores = getattr(config.option, "numprocesses", None) or usable_cores()
         self._screen: CheckSummary | None = None
+        self._is_disk_full = False
         self._workers = WorkerPool(prefers_real_threads=self._policy is not None and self._policy.mode == "real")
-        self._workers.prepare(min(self._cores, PREPARED_WORKERS))
         config.add_cleanup(self._workers.close)
+        with contextlib.suppress(OSError):  # the check says so when it needs a worker
+            self._workers.prepare(min(self._cores, PREPARED_WORKERS))
         self._began = time.monotonic()
         self._shown_at = 0.0  # the time of the line of progress, while it is there
         config.option.dist, config.option.tx = "no", []
@@ -80,7 +84,13 @@ class CheckSession:
         optional = [] if optional == items else optional
         ungraded = self._ungraded_parts(items)
         items = [item for item in items if item not in optional and item.stash[TRIAL].part not in ungraded]
-        screen = self._check(SelectedTests(self._config, items, self._policy))
+        try:
+            screen = self._check(SelectedTests(self._config, items, self._policy))
+        except OSError as e:
+            if e.errno not in (errno.ENOSPC, errno.EDQUOT):
+                raise
+            self._is_disk_full = True
+            return True
         screen.other_tests, screen.ungraded_parts = others, ungraded
         screen.optional_tests = [item.stash[TRIAL].test for item in optional]
         self._screen = screen
@@ -106,16 +116,19 @@ class CheckSession:
     def _check(self, tests: SelectedTests) -> CheckSummary:
         config, s = self._config, get_settings(self._config)
         assert s.check is not None
-        interruptions = Interruptions(tests.code())  # before the files are read
         store, modules = store_of(config), tests.modules()
         store.compact()
+        files = UsedFiles(tests, config.rootpath, store)
+        interruptions = files.interruptions
         checks = checks_for(self._policy, may_share_state=any(map(may_keep_state, modules)))
-        results = Results(store, tests.subjects(), tests.addresses, s.of_pytest, begin_run(store, s.seeds, ()))
+        results = Results(store, files.subjects, tests.addresses, s.of_pytest, begin_run(store, s.seeds, ()))
         if get_option(config, "--seed") is None:
             results.load_passes(tests.parts, checks.values())
         plan = ItemMaker(tests.parts, checks, self._policy, s.seeds.first, self._cores)
         seconds = None if s.check == math.inf else s.check
-        runner = Runner(plan, results, lambda job: self._start(job, tests.addresses), interruptions, seconds)
+        runner = Runner(
+            plan, results, lambda job: self._start(job, tests.addresses), interruptions, seconds, files.take
+        )
         is_verbose = config.get_verbosity() > 0
         height = FULL_HEIGHT if is_verbose else max(shutil.get_terminal_size().lines - ROWS_BELOW, MIN_HEIGHT)
         view = LiveView(runner, self._write, terminal_width(config), height, config.option.maxfail or 0)
@@ -130,8 +143,7 @@ class CheckSession:
             )
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             runner.run(lambda: self._goes_on(view))
-        if not interruptions.has_file_changed():
-            results.keep_passes_for(tests.subjects())
+        interruptions.has_file_changed()  # an edit may have come after the last trial
         view.finish()
         self._erase_progress()
         return CheckSummary(
@@ -210,6 +222,11 @@ class CheckSession:
 
     @pytest.hookimpl(tryfirst=True)
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if self._is_disk_full:
+            session.exitstatus = pytest.ExitCode.INTERNAL_ERROR
+            text = f"lab: the disk of {tempfile.gettempdir()} is full. Free some space, and check again"
+            if terminal := self._reporter:
+                pytest_internals.replace_last_line(terminal, lambda: self._write(ChecklistLine(text, "red")))
         screen = self._screen
         if screen is None:
             return

@@ -103,7 +103,8 @@ class WorkerPool:
 
     def prepare(self, number: int) -> None:
         """Start some workers for virtual time, so that they import pytest while this process collects the tests."""
-        self._idle += [self._new_virtual() for _ in range(number)]
+        for _ in range(number):
+            self._idle.append(self._new_virtual())
 
     def take(self, *, is_real: bool) -> Worker:
         """Return an idle worker. Real threads always get a new one, because they may outlive their trial."""

@@ -7,10 +7,11 @@ files, and so shows whether one is missing.
 from __future__ import annotations
 
 import ast
+import functools
 import os
 import re
 import sys
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 
 from labrun.installation.lab_files import BASES, HOME, LAB_MODULES, PACKAGES
@@ -18,33 +19,57 @@ from labrun.solution import pinned_files
 from labrun.solution.package_names import own_packages
 
 MAX_NAMES = 5000  # of modules that one search looks for: a submission may import any number
+MAX_PARSED = 1_000_000  # bytes of a module. The syntax of a longer one would take gigabytes
 NO_DATA = (".py", ".log", ".out")  # a program that names a log writes it
-
-# "from a.b import c as d, e": the module and the rest, which parentheses or backslashes may continue on other lines.
-# Each trial asks for the imports of its solution, and parsing would take longer than a short trial.
-_IMPORT = re.compile(
-    r"(?:^|[:;])[ \t]*(?:from[ \t]*([\w.]+)[ \t]+)?import\b[ \t]*(\((?:#.*|[^)])*|(?:\\\n|[^\n#;])*)", re.MULTILINE
-)
-_IMPORTED_NAME = re.compile(r"(\w[\w.]*)(?:[ \t]+as[ \t]+\w+)?")
-_IMPORT_CALL = re.compile(r"""(?:import_module|__import__)\(\s*["']([\w.]+)""")
 
 
 def imported_by(file: Path) -> set[str]:
     """The modules that a file may import, such as "mine.messages" or ".messages", without those of Python."""
     try:
-        source = pinned_files.read(file).decode("utf-8-sig", "replace")
+        return set(_imports_in(pinned_files.read(file)))
     except OSError:
         return set()
-    source = source.replace("\r\n", "\n").replace("\r", "\n")
-    found = set(_IMPORT_CALL.findall(source))
-    for module, names in _IMPORT.findall(source):
-        package = module if not module or module.endswith(".") else f"{module}."
-        found |= {module, *(package + name for name in _IMPORTED_NAME.findall(re.sub("#.*", "", names)))}
-    return {
+
+
+def imports_package(file: Path, package: str) -> bool:
+    """Whether a file imports a package. Every project's tests are asked, so one without its name is not parsed."""
+    try:
+        is_mentioned = package.encode() in pinned_files.read(file)
+    except OSError:
+        return False
+    return is_mentioned and any(name.partition(".")[0] == package for name in imported_by(file))
+
+
+@functools.lru_cache(maxsize=100)  # each trial asks, and parsing takes longer than a short trial
+def _imports_in(source: bytes) -> frozenset[str]:
+    names: list[str] = []
+    for node in _nodes_of(source):
+        match node:
+            case ast.Import(aliases):
+                names += [alias.name for alias in aliases]
+            case ast.ImportFrom(module, aliases, level):
+                package = "." * level + (module or "")
+                prefix = f"{package}." if module else package
+                names += [package, *(prefix + alias.name for alias in aliases if alias.name != "*")]
+            case ast.Call(ast.Name(function) | ast.Attribute(attr=function), [ast.Constant(str(name)), *_]):
+                if function in ("import_module", "__import__") and name.replace(".", "_").isidentifier():
+                    names.append(name)
+    return frozenset(
         name
-        for name in found
+        for name in names
         if name.strip(".") and len(name.encode()) < 200 and name.partition(".")[0] not in sys.stdlib_module_names
-    }
+    )
+
+
+def _nodes_of(source: bytes) -> Iterable[ast.AST]:
+    """Return the nodes of a program. One that Python refuses has none, and loading it reports why."""
+    from labrpc.harness.stacks.source_files import no_syntax_warnings  # not above: every project loads this
+
+    try:
+        with no_syntax_warnings():
+            return ast.walk(ast.parse(source)) if len(source) <= MAX_PARSED else ()
+    except SyntaxError, ValueError, RecursionError, MemoryError:
+        return ()
 
 
 def with_modules(
@@ -109,12 +134,9 @@ def with_data(modules: Sequence[Path], root: Path) -> list[Path]:
 
 
 def _strings_in(module: Path) -> set[str]:
-    from labrpc.harness.stacks.source_files import no_syntax_warnings  # not above: every project loads this
-
     try:
-        with no_syntax_warnings():
-            nodes = ast.walk(ast.parse(pinned_files.read(module)))
-    except OSError, SyntaxError, ValueError, RecursionError, MemoryError:  # loading the module reports it
+        nodes = _nodes_of(pinned_files.read(module))
+    except OSError:
         return set()
     return {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}
 

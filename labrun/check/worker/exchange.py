@@ -5,6 +5,10 @@ current          the Record that stands for the running trial if the worker ends
 unexplained      the WorkerOutcome of a failure, while hidden runs explain it (labrun.session.items.unexplained)
 outcomes.jsonl   one line for each trial that has ended, an WorkerOutcome or a Skip; for --check also each Tried
 listing.json     Listing: written in place of running trials, with --collect-only
+
+The folder above belongs to the process, which may run several jobs. For --check it has:
+
+files.jsonl      one line for each FileUse
 """
 
 from __future__ import annotations
@@ -15,6 +19,7 @@ from typing import Any
 
 import msgspec
 
+from labrun.check.interruptions import Stamp
 from labrun.check.result_store import SavedScenario
 from labrun.record import Record
 from labrun.run.trial_id import TrialId, TrialKey
@@ -22,7 +27,7 @@ from labrun.run.watchers.polling import Polling
 from labrun.session.items.claims import EarlierExplanation
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
-UNEXPLAINED = "unexplained"
+UNEXPLAINED, FILE_USES = "unexplained", "files.jsonl"
 OPTION = "--lab-job"
 
 
@@ -76,6 +81,14 @@ class Skip(msgspec.Struct, frozen=True, tag=True):
 
     key: TrialKey
     reason: str  # continues a sentence that begins with the test: "is skipped: ..."
+
+
+class FileUse(msgspec.Struct, frozen=True):
+    """The user's code is about to read or to change a file."""
+
+    path: bytes
+    is_write: bool
+    stamp: Stamp
 
 
 def decode_line(line: bytes) -> WorkerOutcome | Skip:

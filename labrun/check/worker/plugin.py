@@ -23,6 +23,7 @@ from labrun.check.worker.exchange import (
     Task,
     WorkerOutcome,
 )
+from labrun.check.worker.file_observer import observe_files
 from labrun.hunt.scenario import Tried
 from labrun.installation import pytest_internals
 from labrun.record import Record, to_line
@@ -105,6 +106,8 @@ class _WorkerPlugin:
         s.reported_rules = self._task.reported_rules
         self.is_of_check = self._task.recorded is not None
         s.honours_dismissals = self.is_of_check
+        if self.is_of_check:
+            observe_files(folder.parent)
         self.scenarios: Sequence[SavedScenario] = self._task.scenarios
         self.written: Mapping[str, Sequence[str]] = self._task.written
         self.seeks_harm = self._task.seeks_harm

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 
 from labrpc.harness.stacks.frames import copy_frames
 from labrpc.harness.stacks.source_files import read_source
+from labrun.run.watchers.waiting import waits
 from labsim.scheduler.spin_watchdog import in_debugger
 
 if TYPE_CHECKING:
@@ -42,7 +43,6 @@ MIN_COMPUTING = 3  # of these samples that have found it computing; the others f
 # loop a correct ticker spends most of its time there.
 MIN_STARTING = 40
 
-_WAITS = re.compile(r"\bsleep\((?!0\))|\b(wait\w*|get|join|select|input|result)\(")
 _LOCKS = re.compile(r"^\s*with\b|\bacquire\(")
 
 Place = tuple[str, int]  # a file and a line
@@ -177,7 +177,7 @@ class BusyLoopSampler:
                 idle = {
                     t.ident for t, before in zip(threads, used, strict=True) if _processor_time(t) < before + enough
                 }
-                self.sample(copy_frames(list(idents), with_locals=False), idle)
+                self.sample(copy_frames(list(idents)), idle)
 
     def sample(self, frames: dict[int, FrameType], idle: Container[int | None] = ()) -> None:
         """Count one sample of the innermost frames of some threads. The `idle` ones have hardly computed lately."""
@@ -185,7 +185,7 @@ class BusyLoopSampler:
         for thread, frame in frames.items():
             is_starting = _starts_thread(frame)
             text = linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0)
-            if _waits(frame, text) and not is_starting:
+            if waits(frame) and not is_starting:
                 continue
             if thread in idle and _prints(frame):
                 continue  # it waits for the reader of its output, as on a starved machine
@@ -233,14 +233,3 @@ def _leaves_with_block(frame: FrameType) -> bool:
 def _starts_thread(frame: FrameType) -> bool:
     """Whether a thread is in Thread.start, which waits until the new thread runs."""
     return any(f.f_code is threading.Thread.start.__code__ for f, _ in traceback.walk_stack(frame))
-
-
-def may_be_waiting(frame: FrameType) -> bool:
-    """Whether the line of a thread's innermost frame sleeps, waits or takes a lock."""
-    text = linecache.getline(frame.f_code.co_filename, frame.f_lineno or 0)
-    return _waits(frame, text) or _LOCKS.search(text) is not None
-
-
-def _waits(frame: FrameType, text: str) -> bool:
-    """Whether a thread sleeps or waits, in the line `text` of its innermost frame."""
-    return frame.f_code.co_name in ("wait", "join", "_wait_for_tstate_lock") or _WAITS.search(text) is not None

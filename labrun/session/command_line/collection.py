@@ -21,7 +21,7 @@ from labrun.session.command_line.options import get_option
 from labrun.session.command_line.settings import FIXTURE, LAB_TEST, is_saved_scenario
 from labrun.solution import package_names
 from labrun.solution.lab_of_tests import replaces_lab, uses_harness_of
-from labrun.solution.needed_files import imported_by
+from labrun.solution.needed_files import imports_package
 
 HUNTS = HOME / "labrun/session/hunts/hunt_items.py"  # the file in which pytest collects the items of hunts
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
@@ -85,11 +85,10 @@ def find_own_lab(config: pytest.Config) -> Lab | None:
 
 def own_packages_of(file: Path, config: pytest.Config) -> list[str]:
     """Return the packages of its own project that a test file imports, and that have the names of later labs'."""
-    imported = {module.partition(".")[0] for module in imported_by(file)}
     names = [
         lab.package
         for lab in LABS
-        if lab.sign_of_package and lab.package in imported and not uses_harness_of(lab, file)
+        if lab.sign_of_package and imports_package(file, lab.package) and not uses_harness_of(lab, file)
     ]
     if not names:
         return []

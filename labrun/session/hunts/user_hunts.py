@@ -81,10 +81,11 @@ class UserHunt(HuntRunner):
     # --- earlier failures ---
 
     def _try_earlier_failures(self) -> None:
-        """Run this item's stored scenarios, the newest first, until one fails again. Remove the others."""
+        """Run this item's stored scenarios, the newest first, until one fails again. Retire the others."""
         if get_option(self.item.config, "--seed") is not None:
             return
-        problems = self._store.problems_of(self._solution.name)
+        name, version = self._solution
+        problems = self._store.problems_of(name, version, context=version)
         problems = [each for each in problems if (each.test, each.way) == (self.target.test, self.settings.way)]
         reason, has_passed = "", False
         for saved in dict.fromkeys(each.scenario for each in problems):
@@ -92,7 +93,7 @@ class UserHunt(HuntRunner):
                 continue
             if self.fails_again(saved):
                 return
-            self._store.remove(each for each in problems if each.scenario == saved)
+            self._store.retire([each for each in problems if each.scenario == saved], context=version)
             reason, has_passed = reason or self.why_inconclusive, True
         if self.hunt.warned or self.explained.findings:  # the store also has such scenarios
             return

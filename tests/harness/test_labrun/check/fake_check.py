@@ -17,6 +17,7 @@ from labrun.check.queue import Item, ItemMaker
 from labrun.check.result_store import FORMAT, ResultStore, SavedScenario, StoredResult
 from labrun.check.results import CodeUnderTest, Results
 from labrun.check.screen import CheckSummary
+from labrun.check.used_files import UsedFiles
 from labrun.check.worker.exchange import Skip, WorkerOutcome
 from labrun.hunt.scenario import Scenario, Tried
 from labrun.record import Record, converted
@@ -107,15 +108,25 @@ class Machine:
         self.open.append(FakeProcess(job, self))
         return self.open[-1]
 
-    def check(self, seconds: float | None = None, *, max_mistakes: int = 0, files: Sequence[Any] = ()) -> CheckSummary:
+    def check(
+        self,
+        seconds: float | None = None,
+        *,
+        max_mistakes: int = 0,
+        files: Sequence[Any] = (),
+        used: UsedFiles | None = None,
+    ) -> CheckSummary:
         self.now, self.jobs, self.open, self.output = 0.0, [], [], []
-        self.interruptions = Interruptions(files)
+        self.interruptions = used.interruptions if used else Interruptions(files)
         checks = checks_for(self.policy, can_isolate=self.can_isolate, may_share_state=self.may_share_state)
-        self.results = Results(self.store, {part.name: self.subject for part in self.parts}, {})
+        subjects = used.subjects if used else {part.name: self.subject for part in self.parts}
+        self.results = Results(self.store, subjects, {})
         self.results.load_passes(self.parts, checks.values())
         plan = ItemMaker(self.parts, checks, self.policy, self.first_seed, self.cores)
         self.first_seed += 1000
         running = runner.Runner(plan, self.results, self.start, self.interruptions, seconds)
+        if used:
+            running.take_file_use = used.take
         view = live_view.LiveView(running, lambda line: self.output.append((self.now, line.text)), 80, 20, max_mistakes)
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(runner, "time", self)
@@ -202,6 +213,12 @@ class FakeProcess:
                     record_of(item.test, item.seed, cause=outcome.record.cause), scenario=outcome.scenario
                 )
         return None
+
+    def file_uses(self) -> list[Any]:
+        return []
+
+    def check_disk(self) -> None:
+        pass
 
     def early_end(self) -> EarlyEnd:
         return EarlyEnd("its process got SIGKILL", None)

@@ -27,8 +27,12 @@ def test_compaction_keeps_what_a_later_run_needs(file):
     current = [problem("TestZ2A", seed) for seed in (1, 2)]
     for line in [rare, *usual, *passes, *current, LastRun("name", 5)]:
         store.add(line)
+    for seed in range(200):
+        store.add(problem("TestY2A", seed, version="older", verdict="passed", is_problem=False, context="c"))
+    store.add(current[-1])
     store.compact()
     store = ResultStore(file)
+    assert set(store.problems_of("mine", "old", "c")) == {rare, *usual, *current}
     assert (list(store), store.last_run) == ([rare, usual[-1], passes[-1], *current], LastRun("name", 5))
 
 
@@ -36,7 +40,7 @@ def test_check_does_not_remove_what_another_run_has_added_meanwhile(file):
     ResultStore(file).add(problem("TestX2A", 1))
     of_check = ResultStore(file)
     ResultStore(file).add(problem("TestX2A", 2))
-    of_check.remove(of_check.problems_of("mine"))
+    of_check.retire(of_check.problems_of("mine"), "fixed")
     of_check.compact()
     assert list(ResultStore(file)) == [problem("TestX2A", 2)]
 

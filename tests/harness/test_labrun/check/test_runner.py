@@ -39,14 +39,6 @@ def test_passes_count_only_for_the_same_code(change):
     assert len(machine.trials()) == before
 
 
-def test_passes_stay_if_only_the_check_has_changed_a_file():
-    machine = Machine()
-    machine.check()
-    machine.subject = machine.subject._replace(context="with a longer log")
-    machine.results.keep_passes_for({part.name: machine.subject for part in PARTS})
-    assert (machine.check().is_done, machine.jobs) == (True, [])
-
-
 @pytest.mark.parametrize("seconds", [2, 5, 9])
 def test_interrupted_checks_add_up_to_a_whole_one(seconds):
     policy = replace(POLICY, scoring=Scoring(20))

@@ -22,8 +22,8 @@ from labrun.run.watchers.busy_loops import MIN_SAMPLES, MIN_STARTING, BusyLoop, 
 pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
 PROGRAM = """\
-import time
-
+import contextlib, queue, time
+from time import sleep as nap; TABLE, INBOX = dict(), queue.SimpleQueue()
 def ticker(started, done, lock, items):
     started.set()
     while not done.is_set():
@@ -56,6 +56,9 @@ def running(file: Path, step: str) -> Iterator[threading.Lock]:
         ("pass", True),
         ("time.sleep(0)", True),
         ("while items: items.pop()", True),
+        ("TABLE.get(1); ''.join(items)", True),
+        ("nap(0.05)", False),
+        ("with contextlib.suppress(queue.Empty): INBOX.get(timeout=0.05)", False),
         ("time.sleep(0.05)", False),
         ("done.wait(0.05)", False),
         ("with lock: pass", False),
@@ -107,11 +110,15 @@ def test_loop_that_starts_threads_or_prints_is_found_unless_it_waits(tmp_path: P
     file = tmp_path / "mine.py"
     sampler = BusyLoopSampler(lambda path: path == str(file))
     file.write_text("def ticker():\n    while True:\n        tick()\n")
-    computing = SimpleNamespace(f_code=compile("", file, "exec"), f_lineno=3, f_globals={}, f_back=None)
+    computing = SimpleNamespace(f_code=compile("", file, "exec"), f_lineno=3, f_lasti=0, f_globals={}, f_back=None)
     start = SimpleNamespace(f_code=threading.Thread.start.__code__, f_lineno=1, f_globals={}, f_back=computing)
-    starting = SimpleNamespace(f_code=threading.Event.wait.__code__, f_lineno=1, f_globals={}, f_back=start)
+    starting = SimpleNamespace(
+        f_code=threading.Event.wait.__code__, f_lineno=1, f_globals=vars(threading), f_back=start
+    )
     waiting = SimpleNamespace(**vars(starting) | {"f_back": computing})
-    printing = SimpleNamespace(f_code=logging.debug.__code__, f_lineno=1, f_globals=vars(logging), f_back=computing)
+    printing = SimpleNamespace(
+        f_code=logging.debug.__code__, f_lineno=1, f_lasti=0, f_globals=vars(logging), f_back=computing
+    )
     for letter in samples:
         frame = {"c": computing, "s": starting, "w": waiting, "p": printing}[letter.lower()]
         sampler.sample({1: frame}, idle=[1] if letter.isupper() else [])

@@ -20,10 +20,13 @@ def TestQuick2A(make_config):
 """
 GROWS = """import threading
 def grow(log):
-    while len(log) < 10**8: log.append(len(log))
+    while len(log) < 10**8: log.append({}.get('term', len(log)))
 def Make(*a):
+    threading.Thread(target=tick, daemon=True).start()
     threading.Thread(target=grow, args=([],), daemon=True).start()
     return Raft()
+def tick():
+    for _ in range(200): __import__("time").sleep(0.01)
 """
 
 
@@ -34,3 +37,4 @@ def test_loop_that_fills_a_list_is_stopped(lab, mode):
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*the trial has taken more than 100 MB*"])
     result.stdout.fnmatch_lines(["*grows.py:3*"])
+    assert "MemoryLimitError" not in "".join(line for line in result.outlines if "tick" in line)
