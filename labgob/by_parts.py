@@ -57,7 +57,10 @@ def decode_by_parts(annotation: Any, decoder: DecoderOf, data: Any) -> Any:
 def _decode_interface(annotation: Any, decoder: DecoderOf, data: Any) -> Any:
     value = decoder(Any)(data)
     if type(value) is dict and not any(kind_of(arm) in (Any, *MAPS) for arm in arms_of(annotation)):
-        raise ValueError(f"the data does not say which class of `{annotation}` it is: pass each to labgob.Register")
+        raise ValueError(
+            f"the data does not say which class of `{annotation}` it is: "
+            "pass each to labgob.Register, and encode the value in a field or in a list"
+        )
     return value
 
 

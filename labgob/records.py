@@ -57,8 +57,9 @@ def record_in_field(cls: type, name: str) -> type | None:
         made_in = getattr(vars(owner).get("__init__"), "__globals__", None)
         if made_in is None and owner.__module__ in sys.modules:
             made_in = vars(sys.modules[owner.__module__])
+        parameters = {parameter.__name__: parameter for parameter in owner.__type_params__}
         alone = SimpleNamespace(__annotations__={name: annotation})
-        return record_in(annotation) or record_in(typing.get_type_hints(alone, made_in)[name])
+        return record_in(annotation) or record_in(typing.get_type_hints(alone, made_in, parameters)[name])
     return None
 
 

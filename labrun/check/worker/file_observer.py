@@ -23,6 +23,7 @@ import msgspec
 
 from labrun.check.interruptions import stamp_of
 from labrun.check.worker.exchange import FILE_USES, FileUse
+from labrun.guards import file_overlay
 from labrun.installation.code_origin import is_users
 
 __tracebackhide__ = True
@@ -96,7 +97,8 @@ class _Notes:
         path = os.path.abspath(os.fsdecode(file))
         if (path, is_write) in self._noted or path.startswith(self._ignored) or not is_users(path):
             return
-        callers = (frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe()))
-        if any(map(is_users, callers)):  # and not pytest, which has files of its own
+        callers = [frame.f_code.co_filename for frame, _ in traceback.walk_stack(sys._getframe())]
+        # pytest has files of its own, and a hidden run copies a log before the solution appends to it.
+        if any(map(is_users, callers)) and file_overlay.__file__ not in callers:
             self._noted.add((path, is_write))
             self._file.write(msgspec.json.encode(FileUse(os.fsencode(path), is_write, stamp_of(Path(path)))) + b"\n")

@@ -6,10 +6,11 @@ import random
 import re
 import warnings
 from collections import Counter, OrderedDict, defaultdict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, is_dataclass, make_dataclass
 from typing import Any, Literal, NamedTuple, TypedDict
 
+import msgspec
 import pytest
 
 import labgob
@@ -178,13 +179,6 @@ def test_decoding_as_an_unrelated_dataclass_warns(value, target):
     assert "Shard has none of the encoded fields" in round_trip(value, target)[1]
 
 
-def test_union_of_dataclasses_is_named_in_a_command_and_in_a_reply():
-    command, cls = in_field(Shard(), Shard | Registered | None)
-    labgob.RegisterName("with a union", cls)
-    assert "Message: its field Field has" in round_trip(Shard(Last=command), Shard)[1]
-    assert "Message: its field Field has" in round_trip(command, cls(None))[1]
-
-
 def test_saving_a_log_of_tuples_does_not_describe_it(monkeypatch):
     monkeypatch.delattr("labgob.packing.describe")
     state = {"term": 1, "log": [(1, Registered(2))] * 20}
@@ -214,7 +208,10 @@ def test_equal_value_gets_no_warning(value):
 
 def test_subclass_in_a_field_is_named():
     assert "give it the type `BigShard`" in round_trip(*in_field(BigShard(), Shard))[1]
-    assert "write `dict` in place of `OrderedDict`" in round_trip(*in_field(OrderedDict(a=1), OrderedDict))[1]
+    assert (
+        "`collections.OrderedDict`, which labgob does not know: write `dict[str, Any]`"
+        in round_trip(*in_field(OrderedDict(a=1), OrderedDict))[1]
+    )
 
 
 def test_register_refuses_a_field_that_hides_its_type():
@@ -243,3 +240,49 @@ def test_message_is_about_the_whole_value(value, T, words):
 def test_equal_value_of_another_type_gets_no_warning():
     assert round_trip([(0, None), Pair(1, 2)], list[Pair]) == ([(0, None), (1, 2)], "")
     assert round_trip(Counter({1: 2}), dict[int, float]) == ({1: 2}, "")
+
+
+@pytest.mark.parametrize(
+    ("value", "T"),
+    [
+        (frozendict({1: Shard(Last=Registered(2))}), frozendict[int, Shard]),
+        (frozendict({1: Shard(Last=(1, 2))}), dict[int, Shard]),
+        (frozendict({(1, 2): [Registered(2)]}), Any),
+        (frozendict(a="1"), dict[str, str]),
+    ],
+)
+def test_frozendict_arrives_equal_without_a_warning(value, T):
+    assert round_trip(value, T) == (value, "")
+    message, cls = in_field(value, T)
+    assert round_trip(message, cls) == (message, "")
+
+
+def test_frozendict_keeps_its_class_in_a_field_typed_any():
+    assert type(round_trip(*in_field(frozendict(a=1), Any))[0].Field) is frozendict
+
+
+NOBODY = sentinel("NOBODY")
+
+
+@pytest.mark.parametrize(
+    ("value", "T", "words"),
+    [
+        ([Shard()], Iterable[Shard], "Field has the type `collections.abc.Iterable["),
+        (msgspec.Raw(b"\x01"), msgspec.Raw, "Field holds msgspec.Raw"),
+        (msgspec.msgpack.Ext(1, b""), Any, "Field holds msgspec.msgpack.Ext"),
+        (NOBODY, Any, "Field holds the sentinel NOBODY"),
+        (NOBODY, int, "Field holds the sentinel NOBODY"),
+        (3, int | NOBODY, "NOBODY"),
+    ],
+)
+def test_what_labgob_does_not_carry_is_refused_by_name(value, T, words):
+    assert words in round_trip(*in_field(value, T))[1]
+
+
+def test_field_that_hides_its_type_in_a_union_is_named():
+    @dataclass
+    class Reply:
+        Shard: Shard | None = None
+
+    with pytest.raises(labgob.LabgobError, match=r"the field Shard of .*Reply hides the type"):
+        labgob.encode(Reply())
