@@ -27,7 +27,7 @@ MISSING = "missing"  # in place of a digest
 UNKNOWN = "unknown"  # the same, for a file that has changed since a trial read it. No later check continues then
 
 
-class Code(Protocol):
+class SelectedCode(Protocol):
     """The code of the selected parts, as labrun.check.selection knows it without running it."""
 
     @property
@@ -41,7 +41,7 @@ class Code(Protocol):
 class UsedFiles:
     """The context of each part of a check. `subjects` name the parts for the store, and `interruptions` watch them."""
 
-    def __init__(self, selected: Code, root: Path, store: ResultStore) -> None:
+    def __init__(self, selected: SelectedCode, root: Path, store: ResultStore) -> None:
         self._code = {file for part in selected.parts for file in selected.code(part)}
         self.interruptions = Interruptions(self._code)  # before the files are read
         self.subjects: dict[str, CodeUnderTest] = {}

@@ -54,6 +54,7 @@ from labrun.labs.raft.model.message_fields import Fields, Recognised, StatusFiel
 from labrun.labs.raft.model.message_fields.fields import Key, parts_of_entry
 from labrun.labs.raft.model.statuses import Exchanges, find_success, find_vote
 from labwatch import journal as j
+from labwatch.messages import class_of_args
 from labwatch.trial_model import Call, CallModel
 
 # With more unknown fields of one type, `_Table.find` gives up, because it tries all pairs. The value is a guess.
@@ -165,7 +166,7 @@ class _Method(ABC):
         self.kind = kind
         self.calls = calls
         self.facts = facts
-        self.args = _Table.of(Fields(request.args_type, kind), (call.sent.request.args for call in calls))
+        self.args = _Table.of(Fields(class_of_args(request), kind), (call.sent.request.args for call in calls))
         replies = {i: call.delivered.reply for i, call in enumerate(calls) if call.delivered and call.began}
         self.answered = list(replies)  # the place in `calls` for each reply
         self.replies = _Table.of(Fields(request.reply_type, f"{kind} reply"), replies.values())
@@ -182,7 +183,7 @@ class _Method(ABC):
         if self.replies.has(name, bool) or not (self.has_term() and self.replies.has("term")):
             return None
         request = self.calls[0].sent.request
-        args = Fields(request.args_type, self.kind, self.args.found)
+        args = Fields(class_of_args(request), self.kind, self.args.found)
         reply = Fields(request.reply_type, f"{self.kind} reply", self.replies.found)
         return Exchanges(self.calls, args, reply, name, self.facts.servers)
 
@@ -382,7 +383,7 @@ class _OfLeaders(_Method):
 
     def _table_of_entries(self) -> _Table:
         rows = [parts_of_entry(self.args["entries"][i][place]) for i, place in self._places]
-        entry = Fields(self.calls[0].sent.request.args_type, "append", self.args.found).entry
+        entry = Fields(class_of_args(self.calls[0].sent.request), "append", self.args.found).entry
         if entry is not None:
             return _Table(rows, entry.defaults, entry.keys)
         keys = dict.fromkeys(key for row in rows for key in row)
@@ -445,7 +446,7 @@ def _guess_kinds(kinds: dict[str, str], facts: _Facts) -> dict[str, str]:
     for place, method in enumerate(kinds):
         if kinds[method] == "other":
             request = facts.calls[method][0].sent.request
-            sent = Fields(request.args_type, "other").decode(request.args).sent or {}
+            sent = Fields(class_of_args(request), "other").decode(request.args).sent or {}
             guessed[method] = "vote" if place == 0 else "install" if bytes in map(type, sent.values()) else "append"
     taken = list((kinds | guessed).values())
     return guessed if all(taken.count(kind) == 1 for kind in guessed.values()) else {}

@@ -17,7 +17,7 @@ from labrun.labs.service.service_model import fields_of, looks_refused
 from labrun.labs.shards.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.shards.ownership import configs_in_replies
 from labwatch.findings.finding import Finding
-from labwatch.messages import sent_fields
+from labwatch.messages import class_of_args, sent_fields
 from labwatch.trial_model import Call, quote_sent, request_fields
 from shardkv.api import key2shard
 
@@ -203,7 +203,7 @@ def _may_have_data(message: Transfer) -> bool:
         return False
     if any("." in name for name in fields_of(message.call.ended.reply if message.call.ended else None)):
         return message.is_reply  # the reply has more than a status
-    for field in sent_fields(request.reply_type if message.is_reply else request.args_type):
+    for field in sent_fields(request.reply_type if message.is_reply else class_of_args(request)):
         is_table_or_object = field.factory not in (dataclasses.MISSING, list, set)
         if is_table_or_object or field.default is None:  # None may stand for either
             return True

@@ -295,6 +295,8 @@ CONSTRUCTS = {  # what one thread does, what the other does, and the variable
     "*= on an alias": ("items = s.items; items *= 2", "len(s.items)", "S.items"),
     "+= on an alias": ("items = s.items; items += [4]", "sum(s.items)", "S.items"),
     "heapq": ("heapq.heappush(s.items, 5)", "max(s.items)", "S.items"),
+    "max-heap": ("heapq.heappush_max(s.items, 5)", "max(s.items)", "S.items"),
+    "unpacking in a comprehension": ("s.items.pop()", "[*y for y in [s.items]]", "S.items"),
     "iteration": ("s.items.clear()", "for y in s.items: print(y, end='')", "S.items"),
     "iteration in a comprehension": ("s.items.reverse()", "[y for y in s.items]", "S.items"),
     "enumerate": ("s.items[0] = 1", "for i, y in enumerate(s.items): pass", "S.items"),
