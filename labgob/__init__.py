@@ -35,7 +35,7 @@ from labgob.by_parts import decode_record
 from labgob.decode_check import check_decoded
 from labgob.error_messages import describe_undecodable, describe_unencodable
 from labgob.errors import LabgobError, LabgobWarning
-from labgob.headers import read_header, write_header, written_type
+from labgob.headers import alternative_with, read_header, write_header, written_type
 from labgob.packing import (
     encoder,
     has_own_layout,
@@ -130,7 +130,7 @@ class LabDecoder:
             check_decoded(fill(data, target), type(target), data, of_type)
             return target
         try:
-            value = decode(data, target)
+            value = decode(data, alternative_with(of_type, target))
         except LabgobError as e:
             if written := written_type(of_type):
                 raise LabgobError(f"{e}; the value was encoded as `{written.annotation}`") from None

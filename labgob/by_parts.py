@@ -7,6 +7,7 @@ NamedTuple as a list, whereas a message has the names of its fields. Each part w
 from __future__ import annotations
 
 import dataclasses
+import functools
 import typing
 from collections.abc import Callable
 from typing import Any
@@ -24,6 +25,7 @@ type DecoderOf = Callable[[Any], Callable[[Any], Any]]
 
 _NONE = msgspec.msgpack.encode(None)
 _split = msgspec.msgpack.Decoder(list[msgspec.Raw] | dict[Any, msgspec.Raw]).decode
+_fields_of = functools.lru_cache(maxsize=256)(sent_fields)  # a log has thousands of records
 
 
 def has_interface(annotation: Any, *outer: Any) -> bool:
@@ -39,28 +41,24 @@ def has_interface(annotation: Any, *outer: Any) -> bool:
     return any(has_interface(part, *outer, hint) for part in parts)
 
 
-def decode_by_parts(annotation: Any, decoder: DecoderOf, data: Any) -> Any:
-    """Decode a type for which `has_interface` holds. Raises ValueError and TypeError, as msgspec does."""
+def decoder_by_parts(annotation: Any, decoder: DecoderOf) -> Callable[[Any], Any]:
+    """Return the decoder of a type for which `has_interface` holds. It raises ValueError, as msgspec's do."""
     if is_interface(annotation):
-        return _decode_interface(annotation, decoder, data)
+        return functools.partial(_decode_interface, annotation, decoder)
     hint = without_names(annotation)
-    kind = kind_of(hint)
-    if is_record(kind):
-        return decode_record(hint, decoder, data)
-    if kind in CONTAINERS:
-        return _decode_container(hint, decoder, data)
-    if without_none(hint) is not hint:
-        return None if bytes(data) == _NONE else decoder(without_none(hint))(data)
+    if is_record(kind_of(hint)):
+        return functools.partial(decode_record, hint, decoder)
+    if kind_of(hint) in CONTAINERS:
+        return functools.partial(_decode_container, hint, decoder)
+    if (other := without_none(hint)) is not hint:
+        return lambda data: None if bytes(data) == _NONE else decoder(other)(data)
     raise TypeError(f"the alternatives of `{hint}` look alike when they are encoded: write `Any`")
 
 
 def _decode_interface(annotation: Any, decoder: DecoderOf, data: Any) -> Any:
     value = decoder(Any)(data)
     if type(value) is dict and not any(kind_of(arm) in (Any, *MAPS) for arm in arms_of(annotation)):
-        raise ValueError(
-            f"the data does not say which class of `{annotation}` it is: "
-            "pass each to labgob.Register, and encode the value in a field or in a list"
-        )
+        raise ValueError(f"the data does not say which class of `{annotation}` it is: pass each to labgob.Register")
     return value
 
 
@@ -83,7 +81,7 @@ def decode_record(hint: Any, decoder: DecoderOf, data: Any, *, by_name: bool = F
     if isinstance(parts, list):
         parts = dict(enumerate(parts))
     values = {}
-    for field in sent_fields(cls):
+    for field in _fields_of(cls):
         key = field.name if by_name else field.key
         if key not in parts:
             continue

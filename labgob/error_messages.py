@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from labgob.annotations import field_types, is_interface, is_named_tuple, name_of, without_none
 from labgob.packing import UnknownType, encoder, pack_value, packer, registered, same
 from labgob.records import is_record, sent_fields
-from labgob.value_types import CONTAINERS, MAPS, ValueType
+from labgob.value_types import CONTAINERS, MAPS, ValueType, base_of
 
 __tracebackhide__ = True  # a failure points at the line that called, not in here
 
@@ -30,6 +30,7 @@ class _Unencodable(NamedTuple):
     part: Any
     of_field: Any  # the whole value of the innermost field around the part
     is_in_bare_list: bool = False  # whether the part is an entry in a plain `list`; `path` is then the list's
+    is_in_union: bool = False  # of dataclasses
 
 
 def describe_unencodable(value: Any, error: Exception) -> str:
@@ -41,16 +42,20 @@ def describe_unencodable(value: Any, error: Exception) -> str:
         if nesting := _describe_nesting([("$", value)]):
             return f"labgob: cannot encode {name_of(type(value))}: {nesting}"
         raise error
-    path, part, of_field, is_in_bare_list = _find_unencodable(value, "$", None, value)
+    path, part, of_field, is_in_bare_list, is_in_union = _find_unencodable(value, "$", None, value)
     remedy = "" if dataclasses.is_dataclass(part) else ": use a dataclass, or lists and plain values"
     problem = f"holds {name_of(type(part))}, which no message can carry{remedy} ({error})"
     if isinstance(error, UnknownType):
         problem = f"has the type `{name_of(error.hint)}`, which labgob does not know"
-        problem += f": write `{advice}` there" if (advice := ValueType(part).advice) else ""
+        kind: Any = type(part)
+        if issubclass(container := base_of(kind), CONTAINERS):
+            problem += f": write `{container.__name__}` in place of `{getattr(error.hint, '__name__', error.hint)}`"
     elif isinstance(part, sentinel):
         problem = f"holds the sentinel {part.__name__}, which no message can carry: use None or a string"
     elif isinstance(error, OverflowError):
         problem = "holds an int of more than 64 bits: use a smaller one, or give the field the type `Any`"
+    elif is_in_union:
+        problem = f"holds {name_of(type(part))}, which a union of dataclasses cannot carry: give it a field of its own"
     elif is_in_bare_list:
         advice = ValueType(of_field).advice
         remedy = f"write `{advice}`, not `list`" if advice else "give all elements one class, and name it in the type"
@@ -119,13 +124,14 @@ def _parts_of(value: Any) -> Iterator[tuple[str, Any]]:
 
 def _find_unencodable(value: Any, path: str, hint: Any, of_field: Any) -> _Unencodable:
     """Find the first part of a value that cannot be encoded. `hint` is the annotation of `value`, or None."""
-    hint = Any if is_interface(hint) else without_none(hint)
+    is_union = is_interface(hint)
+    hint = Any if is_union else without_none(hint)
     arguments = [argument for argument in typing.get_args(hint) if argument is not ...]
     of_element = None if hint is None else (arguments or [Any])[-1]
     parts: list[tuple[str, Any, Any]] = []
     kind: Any = type(value)
     if hint is Any and not dataclasses.is_dataclass(kind) and kind not in (list, tuple, set, *MAPS):
-        return _Unencodable(path, value, of_field)
+        return _Unencodable(path, value, of_field, is_in_union=is_union)
     if is_record(kind):
         for field in sent_fields(kind):
             parts.append((f"{path}.{field.name}", getattr(value, field.name), field_types(kind).get(field.name, Any)))

@@ -6,8 +6,11 @@ The encoded form of a dataclass or an Enum does not tell its class. With the che
 
 from __future__ import annotations
 
+import dataclasses
 import zlib
+from typing import Any
 
+from labgob.annotations import arms_of, is_interface, kind_of
 from labgob.value_types import Description
 
 _LENGTH_BITS = 20  # a longer value has no checksum
@@ -25,6 +28,15 @@ def written_type(of_type: int) -> Description | None:
 
 def checksum(annotation: str) -> int:
     return _HAS_CHECKSUM | zlib.crc32(annotation.encode()) % _HAS_CHECKSUM
+
+
+def alternative_with(of_type: int, target: Any) -> Any:
+    """Return the one dataclass of a union that has this checksum, or else `target`. A value on its own has no name."""
+    arms = arms_of(target) if of_type and is_interface(target) else []
+    matching = [
+        arm for arm in arms if dataclasses.is_dataclass(kind_of(arm)) and checksum(kind_of(arm).__name__) == of_type
+    ]
+    return matching[0] if len(matching) == 1 else target
 
 
 def write_header(length: int, lost_type: Description | None) -> bytes:

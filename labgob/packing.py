@@ -422,10 +422,16 @@ def pack_alone(value: Any) -> Any:
         return block_cache.pack(_pack_each_alone, value)
     if kind is dict and all(map(_is_plain, value)):
         return {k: pack_alone(v) for k, v in value.items()}
+    if kind not in CONTAINERS and base_of(kind) in CONTAINERS and _has_registered(value):
+        return pack_alone(base_of(kind)(value))  # such as a defaultdict, whose items may be decoded as a union
     try:
         return _pack_any(value)
     except TypeError:  # it contains a dataclass that is not registered, or another type
         return pack_value(value)
+
+
+def _has_registered(container: Any) -> bool:
+    return bool(_registered_names) and not ValueType(container).classes.isdisjoint(_registered_names)
 
 
 def _pack_each_alone(values: list[Any]) -> list[Any]:

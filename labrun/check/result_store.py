@@ -32,7 +32,7 @@ from labrun.solution import pinned_files
 FORMAT = 6
 """Raise this number if a stored result, scenario or seed would mean something else. A run ignores other formats."""
 
-MAX_VERSIONS = 50  # of the code, and of the contexts, about which the store keeps more than the open problems
+MAX_VERSIONS = 50  # of the code whose retired problems are kept, and the number of contexts whose files are
 
 
 def digest(value: object) -> str:
@@ -101,7 +101,7 @@ class LastRun(msgspec.Struct, frozen=True, tag=True):
     seed: int  # of its first trial
 
 
-Use = Literal["named", "read", "written"]
+Use = Literal["named", "read", "written", "left"]
 
 
 class UsedFile(msgspec.Struct, frozen=True, tag=True):

@@ -143,7 +143,8 @@ class CheckSession:
             )
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             runner.run(lambda: self._goes_on(view))
-        interruptions.has_file_changed()  # an edit may have come after the last trial
+        if not interruptions.has_file_changed():  # an edit may have come after the last trial
+            files.note_outputs()
         view.finish()
         self._erase_progress()
         return CheckSummary(

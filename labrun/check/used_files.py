@@ -5,7 +5,8 @@ are grouped in *contexts*, and the store lists the files that the trials of each
 A check continues the context whose files are all as they were, or else begins a new one.
 
 A file that the code only names in a string counts, too, unless a trial has written it without reading it. The code may
-ask whether it exists, or read it through a library in C.
+ask whether it exists, or read it through a library in C. A file that the trials both read and write, such as a counter,
+is not watched. It counts as unchanged if it is as they found it, or as a check left it.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ import hashlib
 import os
 import secrets
 from collections.abc import Collection, Sequence
+from itertools import starmap
 from pathlib import Path
 from typing import Protocol
 
@@ -23,8 +25,9 @@ from labrun.check.result_store import ResultStore, Use, UsedFile
 from labrun.check.results import CodeUnderTest
 from labrun.check.worker.exchange import FileUse
 
-MISSING = "missing"  # in place of a digest
-UNKNOWN = "unknown"  # the same, for a file that has changed since a trial read it. No later check continues then
+# In place of a digest:
+MISSING = "missing"
+UNKNOWN = "unknown"  # the file changed before the check could see what a trial had read. No digest equals this
 
 
 class SelectedCode(Protocol):
@@ -58,6 +61,11 @@ class UsedFiles:
         """Take a note of a part's worker. The worker may have run the code of another lab before."""
         if Path(os.fsdecode(use.path)) not in self._code:
             self._contexts[part.name].take(use)
+
+    def note_outputs(self) -> None:
+        """Store how the trials have left the files that they both read and write. Call this when they have ended."""
+        for context in set(self._contexts.values()):
+            context.note_outputs()
 
 
 class _Context:
@@ -93,19 +101,24 @@ class _Context:
             self._interruptions.watch(file, use.stamp)
             self._add(file, "read", digest if stamp_of(file) == use.stamp else UNKNOWN)
 
+    def note_outputs(self) -> None:
+        files = self._store.used_files(self.name).get(self.name, [])
+        written = {each.path for each in files if each.use == "written"}
+        for file in {self._path_of(each) for each in files if each.use == "read" and each.path in written}:
+            self._add(file, "left", _digest_of(file))
+
     def _continues(self, files: Sequence[UsedFile], named: Collection[Path]) -> bool:
         """Return whether the files of a context are as they were. If so, watch them."""
-        stamps = {self._path_of(each): stamp_of(self._path_of(each)) for each in files}  # before they are read
-        written = {each.path for each in files if each.use == "written"}
-        if not stamps.keys() >= set(named):
+        by_path: dict[Path, list[UsedFile]] = {}
+        for each in files:
+            by_path.setdefault(self._path_of(each), []).append(each)
+        stamps = {file: stamp_of(file) for file in by_path}  # before they are read
+        if not by_path.keys() >= set(named) or not all(starmap(_is_unchanged, by_path.items())):
             return False
-        for each in files:
-            matters = each.use == "read" or each.path not in written
-            if matters and each.digest != _digest_of(self._path_of(each)):
-                return False
-        for each in files:
-            if each.use == "read" and each.path not in written:
-                self._interruptions.watch(self._path_of(each), stamps[self._path_of(each)])
+        for file, uses in by_path.items():
+            kinds = {each.use for each in uses}
+            if "read" in kinds and "written" not in kinds:
+                self._interruptions.watch(file, stamps[file])
         return True
 
     def _add(self, file: Path, use: Use, digest: str) -> None:
@@ -114,6 +127,15 @@ class _Context:
 
     def _path_of(self, stored: UsedFile) -> Path:
         return self._root / os.fsdecode(stored.path)
+
+
+def _is_unchanged(file: Path, uses: Sequence[UsedFile]) -> bool:
+    kinds = {each.use for each in uses}
+    if "written" in kinds and "read" not in kinds:  # a log
+        return True
+    digest = _digest_of(file)
+    found = {each.digest for each in uses if each.use in ("named", "read")}
+    return found == {digest} or any(each.use == "left" and each.digest == digest for each in uses)
 
 
 def _digest_of(file: Path) -> str:

@@ -194,7 +194,9 @@ def execute(
 ) -> Outcome:
     """Run a scenario. Unless a walk `is_patient`, it fails as soon as a check is overdue, which proves nothing."""
     body = target.body_of(scenario, is_patient=is_patient)
-    settings = target.settings_for(scenario, seed, body=body, keep_journal=depth != "verdict")
+    # A journal explains a failure that no rerun repeats. It costs a Raft next to nothing, but a service a quarter more.
+    keep_journal = depth != "verdict" or not target.plan.is_of_service
+    settings = target.settings_for(scenario, seed, body=body, keep_journal=keep_journal)
     if depth == "steps":
         settings = replace(settings, window=Window(only_changes=True), shared_source=target.source)
     began = time.monotonic()

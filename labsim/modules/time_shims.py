@@ -21,17 +21,31 @@ __tracebackhide__ = True  # for pytest: a failure points at the line that called
 _MONOTONIC_START = 86_413 * SECOND + 137_000_000
 _WALL_START = 1_000_000_007 * SECOND + 137_000_000  # a Sunday in September 2001
 CLOCK_STARTS = {"monotonic": _MONOTONIC_START / SECOND, "time": _WALL_START / SECOND}  # by the function that reads each
+_WALL_STEP = 120  # ns by which two floats differ at the wall clock's size
 
 
-def _clock(s: Scheduler, start: int) -> tuple[Callable[[], float], Callable[[], int]]:
-    """Return two functions that read a clock, in seconds and in nanoseconds."""
+def _clock_ns(s: Scheduler, start: int, step: int = 1) -> Callable[[], int]:
+    """Return a function that reads a clock in nanoseconds.
 
-    def nanoseconds() -> int:
+    Computing takes no virtual time, but a program may divide by the time between two readings, or sort by them. So each
+    reading of this function is at least `step` ns after the last one.
+    """
+    last = -step
+
+    def read() -> int:
+        nonlocal last
         s.note_clock_read()
+        last = max(s.now(), last + step)
         offset = s.current.clock_offset
-        return start + s.now() + (offset() if offset else 0)
+        return start + last + (offset() if offset else 0)
 
-    return lambda: nanoseconds() / SECOND, nanoseconds
+    return read
+
+
+def _clock(s: Scheduler, start: int) -> Callable[[], float]:
+    """Like `_clock_ns`, in seconds."""
+    read = _clock_ns(s, start, _WALL_STEP if start == _WALL_START else 1)
+    return lambda: read() / SECOND
 
 
 def time_replacements(s: Scheduler) -> dict[str, Any]:
@@ -43,9 +57,9 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
         s.point("sleep", seconds)
         s.sleep(int(seconds * SECOND))
 
-    wall, wall_ns = _clock(s, _WALL_START)
-    monotonic, monotonic_ns = _clock(s, _MONOTONIC_START)
-    cpu, cpu_ns = _clock(s, 0)
+    monotonic, cpu = _clock(s, _MONOTONIC_START), _clock(s, 0)
+    wall_ns, monotonic_ns, cpu_ns = _clock_ns(s, _WALL_START), _clock_ns(s, _MONOTONIC_START), _clock_ns(s, 0)
+    wall = _clock(s, _WALL_START)  # only for texts, so that printing one does not move `time.time()`
 
     # Some of these clocks exist only on POSIX. -1 stands for a missing one.
     clocks = ("CLOCK_REALTIME", "CLOCK_PROCESS_CPUTIME_ID", "CLOCK_THREAD_CPUTIME_ID")
@@ -74,7 +88,7 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
         "strftime": lambda format, t=None: time.strftime(format, time.localtime(wall()) if t is None else t),
         "thread_time": cpu,
         "thread_time_ns": cpu_ns,
-        "time": wall,
+        "time": _clock(s, _WALL_START),
         "time_ns": wall_ns,
     }
     return {name: value for name, value in replaced.items() if hasattr(time, name)}
@@ -82,9 +96,7 @@ def time_replacements(s: Scheduler) -> dict[str, Any]:
 
 def process_times(s: Scheduler) -> os.times_result:
     """`os.times`, in virtual time."""
-    cpu, _ = _clock(s, 0)
-    monotonic, _ = _clock(s, _MONOTONIC_START)
-    return os.times_result((cpu(), 0.0, 0.0, 0.0, monotonic()))
+    return os.times_result((_clock(s, 0)(), 0.0, 0.0, 0.0, _clock(s, _MONOTONIC_START)()))
 
 
 @contextmanager
@@ -93,7 +105,7 @@ def virtual_datetime(s: Scheduler) -> Iterator[None]:
 
     Subclasses would not do: encoders and validators recognize values and annotations by their exact class.
     """
-    wall, _ = _clock(s, _WALL_START)
+    wall = _clock(s, _WALL_START)
 
     def today(cls: Any) -> Any:
         return cls.fromtimestamp(wall())

@@ -92,7 +92,7 @@ EVENT_COST_NS = 4_000
 BUSY_EVENTS = 100_000
 MAX_EVENT_COST_NS = 16 * EVENT_COST_NS
 
-MAX_FREE_READS = 1000  # of the clock without an event between them, as when a program prints a line for each log entry
+MAX_FREE_READS = 100  # of the clock without an event between them, as when a program prints a line for each peer
 
 MAX_STRETCH = 1000  # events until a preemption even with switch=0: a polling loop must let others run
 
@@ -242,7 +242,7 @@ class Scheduler:
         return self._events - self.left
 
     def note_clock_read(self) -> None:
-        """Reading the clock leaves a run unchanged, so that a debugging line does not hide a failure.
+        """Reading the clock is no event, so that a debugging line does not hide a failure.
 
         Only a loop that polls the clock, and does nothing else, passes scheduling points. It would never end otherwise.
         """

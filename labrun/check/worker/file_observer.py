@@ -9,7 +9,9 @@ An audit hook would see more, but makes each `id()` and each look at a frame ten
 from __future__ import annotations
 
 import builtins
+import contextlib
 import functools
+import importlib
 import io
 import os
 import sys
@@ -47,8 +49,13 @@ def observe_files(folder: Path) -> None:
             note(path, is_write=bool(flags & (os.O_WRONLY | os.O_RDWR)))
 
     def changes(*args: Any, **kwargs: Any) -> None:
-        for path in args:
-            note(path, is_write=True)
+        if not any(name.endswith("dir_fd") and value is not None for name, value in kwargs.items()):
+            for path in args:
+                note(path, is_write=True)
+
+    def connects(database: Any, *args: Any, **kwargs: Any) -> None:
+        if not os.fsdecode(database).startswith((":memory:", "file:")):
+            opens(database, "r+")
 
     table: list[tuple[object, str, Callable[..., None]]] = [
         (builtins, "open", opens),
@@ -57,6 +64,8 @@ def observe_files(folder: Path) -> None:
         (os, "open", opens_descriptor),
         *((os, name, changes) for name in ("remove", "rename", "replace", "unlink")),
     ]
+    with contextlib.suppress(ImportError):  # Python can be built without it
+        table.append((importlib.import_module("sqlite3"), "connect", connects))
     for owner, name, observer in table:
         setattr(owner, name, _Observed(getattr(owner, name), observer))
 

@@ -1,7 +1,9 @@
 """Unions of dataclasses, and the other types that msgspec cannot decode by itself, arrive equal."""
 
+import enum
 import io
-from dataclasses import dataclass, field, is_dataclass
+from collections import defaultdict
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypedDict
 
 import msgspec
@@ -75,6 +77,7 @@ CASES = [
     ({Append()}, set[Op]),
     ({(1, 2): Append()}, dict[tuple[int, int], Op]),
     (frozendict(a=Append()), frozendict[str, Op]),
+    (defaultdict(list, {1: [Append()]}), dict[int, list[Op]]),
     (None, list[Op] | None),
     ([Entry(1, Append("a"), Entry(0, Put())), Entry()], list[Entry]),
     ([Row(1, Append())], list[Row]),
@@ -102,17 +105,19 @@ def test_value_arrives_equal_in_a_field_and_on_its_own(value, T):
     assert labgob.decode(labgob.encode(Message(value)), Message) == Message(value)
     assert labgob.fill(labgob.encode(Message(value)), Message(None)) == Message(value)
     assert saved([value], list[T]) == [value]
-    if not is_dataclass(value):  # as in Go, a struct on its own does not carry its name
-        assert saved(value, T) == value
+    assert saved(value, T) == value
 
 
 def test_class_of_a_union_must_be_registered():
     with pytest.raises(labgob.LabgobError, match=r"the field op holds .*labgob.Register\(Unregistered\)"):
         labgob.encode(Entry(op=Unregistered()))
-    with pytest.raises(labgob.LabgobError, match=r"encode the value in a field or in a list"):
-        saved(Put("a"), Op)
     with pytest.raises(labgob.LabgobError, match=r"pass each to labgob.Register"):
         labgob.decode(labgob.encode([Unregistered("a")]), list[Put | Unregistered])
+
+
+def test_enum_in_a_union_needs_a_field_of_its_own():
+    with pytest.raises(labgob.LabgobError, match=r"Err, which a union of dataclasses cannot carry"):
+        labgob.encode(Entry(op=enum.Enum("Err", "WRONG").WRONG))
 
 
 def test_error_names_the_field_beside_a_union():

@@ -208,10 +208,7 @@ def test_equal_value_gets_no_warning(value):
 
 def test_subclass_in_a_field_is_named():
     assert "give it the type `BigShard`" in round_trip(*in_field(BigShard(), Shard))[1]
-    assert (
-        "`collections.OrderedDict`, which labgob does not know: write `dict[str, Any]`"
-        in round_trip(*in_field(OrderedDict(a=1), OrderedDict))[1]
-    )
+    assert "write `dict` in place of `OrderedDict`" in round_trip(*in_field(OrderedDict(a=1), OrderedDict))[1]
 
 
 def test_register_refuses_a_field_that_hides_its_type():

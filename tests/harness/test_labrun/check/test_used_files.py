@@ -178,6 +178,7 @@ assert importlib.import_module("ru" + "les").IS_RIGHT
 assert (HERE / ("timing" + ".json")).read_text() == "1"
 with open(HERE / "trace.txt", "a") as trace:
     print("loaded", file=trace)
+(HERE / "copy.txt").write_text((HERE / "trace.txt").read_text())
 """
 CHECK = "test_quick.py", "--raft=my.py", "--check", "-n1"
 

@@ -177,6 +177,12 @@ def test_printing_the_time_leaves_the_run_unchanged(tmp_path):
     )
 
 
+@pytest.mark.parametrize("clock", ["time", "time_ns", "monotonic", "perf_counter", "process_time"])
+def test_no_two_readings_are_equal(tmp_path, clock):
+    readings, _ = run("1", tmp_path, f"import time\ndef main():\n    return [time.{clock}() for _ in range(500)]")
+    assert readings == sorted(set(readings))
+
+
 def test_loop_that_only_polls_the_clock_ends(tmp_path):
     source = """
         import time
