@@ -78,7 +78,8 @@ class StateIndex[CallType: Call]:
         self.events = evidence.events_by_number
         failures = [event for event in self.events.values() if isinstance(event, j.Failed)]
         self.failure = failures[0] if failures else None
-        self.end = self.failure.time if self.failure else trial.end  # s; the servers may run on after a failure
+        # s. The servers may run on after a failure, but in virtual time the answer that fails a test has its very time.
+        self.end = math.nextafter(self.failure.time if self.failure else trial.end, math.inf)
         if recording.until is not None:
             self.end = min(self.end, recording.until)
 

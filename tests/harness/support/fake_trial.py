@@ -89,7 +89,7 @@ class FakeTrial:
         end = f"{server}.{incarnation or self.incarnations[server]} to {to}"
         method = method or type(args).__name__.removesuffix("Args")
         full_name = method if "." in method else f"Raft.{method}"
-        request = Request(end, full_name, type(args), labgob.encode(args), reply, next(self.calls))
+        request = Request(end, full_name, type(args), labgob.encode(args, by_name=True), reply, next(self.calls))
         self.journal.sent(request)
         return request
 

@@ -218,18 +218,18 @@ class _Method(ABC):
         A server answers only with terms that have begun, and its term never decreases. But it may adopt a request's
         term only after its reply, and may leave the field empty.
         """
-        steps = []  # for the beginning and the end of each handler
+        # One for each term that a server has said it leads, and one for the beginning and the end of each handler:
+        steps = [(number, True, server, 0, term) for (server, term), number in self.facts.led.items()]
         for call, term, value in self.exchanges(column):
             if call.began and call.ended:
                 if value and elections.get(value, math.inf) > call.ended.time + MAX_SEND_TIME:
                     return False
-                instance = call.began.server, call.began.incarnation
-                steps += [(e.number, e is call.ended, instance, term, value) for e in (call.began, call.ended)]
-        known: dict[tuple[int, int], int] = defaultdict(int)
-        for _, has_ended, instance, term, value in sorted(steps):
+                steps += [(e.number, e is call.ended, call.began.server, term, value) for e in (call.began, call.ended)]
+        known: dict[int, int] = defaultdict(int)  # by server: a column that falls at a restart may be something else
+        for _, has_ended, server, term, value in sorted(steps):
             if has_ended:
-                known[instance] = max(known[instance], value, 0 if self.kind == "vote" else term)
-            elif 0 < value < known[instance]:
+                known[server] = max(known[server], value, 0 if self.kind == "vote" else term)
+            elif 0 < value < known[server]:
                 return False
         if not any(column):  # a column with numbers may be the term, even if a crash has hidden some election
             return not any(type(value) is int and value for other in self.replies.unknown().values() for value in other)

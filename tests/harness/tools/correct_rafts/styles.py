@@ -141,7 +141,13 @@ NEWEST_PYTHON = [
 ]
 
 MESSAGE_CLASSES = [
-    Variation("named-tuples-as-args", "args", imports="import typing", patterns=_in_classes_like("typing.NamedTuple")),
+    Variation(
+        "named-tuples-as-args",
+        "args",
+        imports="import typing",
+        patterns=_in_classes_like("typing.NamedTuple")
+        | {r"\b(args|request)\.(\w+) = (.*)": r"\1 = \1._replace(\2=\3)"},
+    ),
     Variation(
         "structs-as-args",
         "args",
@@ -245,6 +251,7 @@ SAVED_STATE = [
     ),
     Variation(
         "copies-of-requests",
+        "args",
         imports="import copy, dataclasses, json",
         first={"consider": "json.dumps(dataclasses.asdict(copy.deepcopy(args)))"},
     ),

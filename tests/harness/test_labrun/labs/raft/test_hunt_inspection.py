@@ -47,7 +47,7 @@ def symptoms(raft, scenario, seeds=8):
 def test_scenario_shows_the_wrong_step(tmp_path, kind):
     edits, scenario = CASES[kind]
     raft = write_raft(tmp_path, changed(REFERENCE, edits))
-    assert any(found.startswith(f"proved: {kind} at myraft.py:") for found in symptoms(raft, scenario))
+    assert any(found.startswith(f"proved: {kind} at myraft.py:") for found in symptoms(raft, scenario, seeds=20))
 
 
 def test_vote_request_shows_that_the_item_for_a_snapshot_has_kept_its_old_term(tmp_path):

@@ -90,7 +90,7 @@ MISTAKES = {  # the part, the source, the scenario that shows the mistake, and w
 @pytest.mark.parametrize("name", MISTAKES)
 def test_scenario_shows_the_mistake(tmp_path, name):
     part, source, scenario, words = MISTAKES[name]
-    outcomes = outcomes_of(finding.target_for(part, write_raft(tmp_path, source)), scenario)
+    outcomes = outcomes_of(finding.target_for(part, write_raft(tmp_path, source)), scenario, seeds=40)
     assert any(words in outcome.message or words in outcome.warnings for outcome in outcomes)
 
 

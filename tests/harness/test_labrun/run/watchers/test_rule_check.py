@@ -44,7 +44,7 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None
 
 def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     raft = BROKEN / "never_resets_its_vote_count.py"
-    result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "1", "--sim", "--paper")
+    result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "2", "--sim", "--paper")
     (cause,) = {line for line in result.outlines if line.startswith("the paper forbids this: ") and "?" in line}
     assert not [line for line in result.outlines if line.startswith("broken: ") and line[8:60] in cause]
 

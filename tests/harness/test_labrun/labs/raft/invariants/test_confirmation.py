@@ -146,7 +146,6 @@ def depose_silent_leader(make_config, *lost_methods, hears_replies=False):
             cfg.delays.release()
             cfg.sleep(0.01)
         assert cfg.scenario.leads(leader)
-        cfg.disconnect(leader)  # the last event of a trial is not inspected
 
 def TestOnlyRequestVote2A(make_config):
     depose_silent_leader(make_config, "AppendEntries")

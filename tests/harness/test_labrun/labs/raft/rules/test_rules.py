@@ -6,7 +6,7 @@ import itertools
 import re
 from dataclasses import dataclass, field, make_dataclass
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import pytest
 
@@ -1120,14 +1120,10 @@ def test_voted_may_mean_a_vote_for_another_server(trial: FakeTrial) -> None:
     assert not trial.broken
 
 
-def test_message_without_dataclass_fields_is_reported_once(trial: FakeTrial) -> None:
-    class VoteArgs(NamedTuple):
-        Term: int
-        CandidateId: int
-
-    trial.call(0, 2, VoteArgs(5, 0), RequestVoteReply(5, True), method="RequestVote")
+def test_message_without_fields_is_reported_once(trial: FakeTrial) -> None:
+    trial.call(0, 2, (5, 0), RequestVoteReply(5, True), method="RequestVote")
     assert not trial.broken
-    assert trial.monitor.unchecked == ["not checked: messages of the class VoteArgs, because it declares no fields"]
+    assert trial.monitor.unchecked == ["not checked: messages of the class tuple, because it declares no fields"]
 
 
 def test_missing_log_fields_are_reported_only_with_a_log(trial: FakeTrial) -> None:
