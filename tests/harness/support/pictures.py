@@ -220,9 +220,9 @@ DRAW_AND_LIST_TEXTS = """(picture) => {
 }"""
 
 
-def picture_of_run(folder: Path, *options: object) -> Path:
-    """Run one of the lab's tests with seed 1 as a student does, and return its picture."""
-    common = ["--sim", "--seed", 1, "--picture", "--report", folder, "-p", "no:cacheprovider"]
+def picture_of_run(folder: Path, *options: object, seed: int = 1) -> Path:
+    """Run one of the lab's tests as a student does, and return its picture."""
+    common = ["--sim", "--seed", seed, "--picture", "--report", folder, "-p", "no:cacheprovider"]
     run = run_module("pytest", *options, *common, cwd=REPOSITORY)
     pictures = list(folder.glob("pictures/*.html"))
     assert len(pictures) == 1, run.stdout + run.stderr

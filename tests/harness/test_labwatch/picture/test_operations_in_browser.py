@@ -119,7 +119,7 @@ def test_wrong_history_opens_on_the_operations_that_conflict_and_follows_the_sha
 
 
 def test_operation_of_part_4b_has_the_refusal_of_the_wrong_group_and_the_move(chromium, tmp_path):
-    shown = chromium.open(picture_of_run(tmp_path, "-m", "4B", "-k", "TestJoinLeave"))
+    shown = chromium.open(picture_of_run(tmp_path, "-m", "4B", "-k", "TestJoinLeave", seed=2))
     shown.press("/")
     shown.type("ErrWrongGroup")
     shown.press("Enter", shift=True)

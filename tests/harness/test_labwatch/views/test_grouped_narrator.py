@@ -21,7 +21,7 @@ def test_each_group_has_its_own_elections_even_without_the_beginning_of_the_jour
 
 def test_columns_have_elections_and_the_calls_between_groups():
     text = "\n".join(columns(three_groups().journal, width=120, narrator=RaftNarrator))
-    assert "8: asks for votes -> 6" in text
+    assert "8: CANDIDATE of term 3, asks for votes -> 6" in text
     assert "client 0: Get(Key='a') -> 4: (Value='')" in text
     assert "4: Install(Shard=1, Number=0) -> 8: (Err='not ready')" in text
     assert "4: Install as before -> 8: 24 answered" in text
