@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tempfile
 from collections import Counter
+from collections.abc import Iterator
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
 from random import Random
@@ -29,23 +30,24 @@ from labrun.run.hiding import no_output
 from .traps.finding import target_for
 from .traps.measuring import PLANTED
 
-MAX_SEEDS = 6  # for one mistake
+MAX_SEEDS, MAX_WALKS = 20, 4  # for one mistake
+LABS = {"2": 5, "3": 2, "4": 1}  # with their weights: the later ones take longer
 MAX_WORK = 60_000  # scheduling events of a walk. Recording and drawing a longer one three times takes half a minute
 HASTY = "import labrun.hunt.search\nlabrun.hunt.search.MAX_SHRINK_RUNS = 4\n"  # a plugin
 
 
-def failing_walk(target: Target, seeds: range, *, with_stalls: bool) -> Outcome | None:
-    """Return the first walk that fails, of those in which threads stall, or of the others."""
+def failing_walks(target: Target, seeds: range, *, with_stalls: bool) -> Iterator[Outcome]:
+    """Yield the walks that fail, of those in which threads stall, or of the others. End at a failure that is too long."""
     for seed in seeds:
         walk = target.walk(seed)
-        if any("cfg.stalls" in line for line in walk.lines) == with_stalls:
-            with no_output():
-                outcome = execute(target, walk, seed, depth="messages")
-            if outcome.kind and outcome.work > MAX_WORK:
-                return None
-            if outcome.kind and outcome.failed_run and outcome.failed_run.has_stalls == with_stalls:
-                return outcome
-    return None
+        if any("cfg.stalls" in line for line in walk.lines) != with_stalls:
+            continue
+        with no_output():
+            outcome = execute(target, walk, seed, depth="messages")
+        if outcome.kind and outcome.work > MAX_WORK:
+            return
+        if outcome.kind and outcome.failed_run and outcome.failed_run.has_stalls == with_stalls:
+            yield outcome
 
 
 def differences(target: Target, outcome: Outcome, folder: Path) -> list[str]:
@@ -80,21 +82,22 @@ def _failure_of(folder: Path, *arguments: str) -> tuple[Record | None, list[str]
     return record, (report / record.journal).read_text("utf-8").splitlines()[1:] if record else []
 
 
-def compare(name: str, seeds: range, *, with_stalls: bool) -> list[str] | None:
-    """Return the differences for the first walk that finds a trap, or None if no walk does."""
+def compare(name: str, seeds: range, *, with_stalls: bool, most: int = 1) -> list[list[str]]:
+    """Return the differences for each of the first walks that find a trap."""
     planted = PLANTED[name]
     with tempfile.TemporaryDirectory() as folder:
         target = target_for(planted.part, next(iter(planted.designs.values()))(Path(folder)))
-        outcome = failing_walk(target, seeds, with_stalls=with_stalls)
-        return differences(target, outcome, Path(folder)) if outcome else None
+        outcomes = itertools.islice(failing_walks(target, seeds, with_stalls=with_stalls), most)
+        return [differences(target, outcome, Path(folder)) for outcome in outcomes]
 
 
-def _attempt(seed: int) -> tuple[str, bool, list[str] | None]:
+def _attempt(seed: int) -> tuple[str, bool, list[list[str]]]:
     rng = Random(seed)
-    lab = rng.choice("234")
+    (lab,) = rng.choices(list(LABS), list(LABS.values()))
     name = rng.choice([name for name, planted in PLANTED.items() if planted.part.startswith(lab)])
     with_stalls = rng.random() < 0.5
-    return name, with_stalls, compare(name, range(MAX_SEEDS * seed, MAX_SEEDS * (seed + 1)), with_stalls=with_stalls)
+    seeds = range(MAX_SEEDS * seed, MAX_SEEDS * (seed + 1))
+    return name, with_stalls, compare(name, seeds, with_stalls=with_stalls, most=MAX_WALKS)
 
 
 def main() -> int:
@@ -106,13 +109,14 @@ def main() -> int:
     walks: Counter[str] = Counter()
     unequal = 0
     with ProcessPoolExecutor(options.n) as pool:
-        attempts = pool.map(_attempt, itertools.count(options.seed), buffersize=2 * options.n)
-        failing = ((name, stalls, found) for name, stalls, found in attempts if found is not None)
+        attempts = pool.map(_attempt, itertools.count(options.seed), buffersize=4 * options.n)
+        failing = ((name, stalls, found) for name, stalls, of_walks in attempts for found in of_walks)
         for name, with_stalls, found in itertools.islice(failing, options.walks):
             kind = f"lab {PLANTED[name].part[0]}, {'with' if with_stalls else 'without'} stalls"
             walks[kind] += 1
             unequal += bool(found)
             print("DIFFERS" if found else "repeats", f"{name}, {kind}", *found, flush=True)
+        pool.shutdown(cancel_futures=True)
     print(json.dumps(dict(sorted(walks.items())), indent=2))
     print(f"{walks.total() - unequal} of {walks.total()} failing walks repeat")
     return bool(unequal)

@@ -170,14 +170,14 @@ def _removes_item(statement: ast.stmt) -> bool:
     return isinstance(statement, ast.Delete)
 
 
-def last_decision_of_clerk(service: ServiceIndex, call: ClerkCall) -> list[Fact]:
-    """Describe the clerk's last decision in the operation of a Call. Screen: service-do-3."""
+def last_decision_of_clerk(service: ServiceIndex, call: ClerkCall, until: float = math.inf) -> list[Fact]:
+    """Describe the clerk's last decision in the operation of a Call, up to a time (s). Screen: service-do-3."""
     state, operation = service.trial.state, call.operation
     if state is None:
         return []
     for decision in reversed(state.recording.decisions):
         is_of_clerk = decision.owner.is_client and decision.owner.server == call.clerk
-        if is_of_clerk and operation.called <= decision.time <= min(operation.returned + CLOCK_SKEW, state.end):
+        if is_of_clerk and operation.called <= decision.time <= min(operation.returned + CLOCK_SKEW, state.end, until):
             fact = state.decided(decision)
             return [replace(fact, owner=f"client {operation.client}")]
     return []

@@ -17,7 +17,7 @@ from labrun.labs.raft.diagnoses.log_stages import applies
 from labrun.labs.service.diagnoses.execution import Execution, footprint_of
 from labrun.labs.service.diagnoses.handling import Handler, last_decision_of_clerk, lines_of, way_to_call
 from labrun.labs.service.diagnoses.without_messages import PhaseOfStandIns, has_stand_ins, latest_election
-from labrun.labs.service.service_model import AnyOperation, ServiceIndex, fields_of, looks_refused
+from labrun.labs.service.service_model import CLOCK_SKEW, AnyOperation, ServiceIndex, fields_of, looks_refused
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
 from labwatch.findings.examined_model import Scene
@@ -315,7 +315,8 @@ def clerk_asks_the_leader(hang: OpenOperationCalls) -> Iterator[Finding]:
     if lines := hang.waiting_lines():
         observation += f"; its handler waits at {lines[0]}"
     all_calls = hang.service.calls(hang.operation)
-    of_clerk = last_decision_of_clerk(hang.service, all_calls[-1]) if all_calls else []
+    until = call.ended + CLOCK_SKEW if call else math.inf  # its reaction to the reply that the observation quotes
+    of_clerk = last_decision_of_clerk(hang.service, all_calls[-1], until) if all_calls else []
     facts = [*facts, *of_clerk] if first_lines else [*of_clerk, *facts]
     yield Finding(observation, question, places=places, lines=first_lines, facts=facts)
 
