@@ -67,9 +67,16 @@ def differences(target: Target, outcome: Outcome, folder: Path) -> list[str]:
     }
     found = []
     for name, journals in pairs.items():
-        if unequal := next((pair for pair in itertools.zip_longest(*journals) if pair[0] != pair[1]), None):
+        if unequal := next(
+            (pair for pair in itertools.zip_longest(*map(_without_threads, journals)) if pair[0] != pair[1]), None
+        ):
             found.append(f"{name} of {target.part} with the seed {outcome.seed}: {unequal}")
     return found
+
+
+def _without_threads(journal: list[str]) -> list[str]:
+    """Cut the list of threads from a failure's text. Only a saved test has a line of its own there."""
+    return [line.partition("The threads:")[0] for line in journal]
 
 
 def _failure_of(folder: Path, *arguments: str) -> tuple[Record | None, list[str]]:

@@ -25,9 +25,9 @@ def test_each_known_miss_is_planted():
     assert KNOWN_MISSES.keys() <= PLANTED.keys()
 
 
-def screen_of(name, design=None):
+def screen_of(name, design=None, seed=1):
     """Return the last screen of a mistake in one line, after checking that it leads to the mistake."""
-    measured = measure((name, design or next(iter(PLANTED[name].designs))), range(1, 2))
+    measured = measure((name, design or next(iter(PLANTED[name].designs))), range(seed, seed + 1))
     assert measured.is_acceptable, f"{measured}\n{measured.screen}"
     return " ".join(measured.screen.split())
 
@@ -53,7 +53,8 @@ def test_screen_is_judged(screen, fault, tmp_path):
 @pytest.mark.timeout(1200)  # a sweep of part 4B takes minutes on a shared core
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
-    screen_of(name, list(PLANTED[name].designs)[:2][-1])
+    # With the seed 1, this design steps down by itself, through a line without the mistake.
+    screen_of(name, list(PLANTED[name].designs)[:2][-1], seed=2 if name == "deposed-leader-has-no-timer" else 1)
 
 
 @pytest.mark.release

@@ -30,7 +30,7 @@ from support.paths import SOLUTIONS
 
 def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
     """Return the first failure of a solution in virtual time, with its likely causes."""
-    found = (diagnose(raft, test, seed, if_passed=False) for seed in range(seeds))
+    found = (diagnose(raft, test, seed, if_passed=False) for seed in range(1, seeds + 1))
     return next(trial for trial in found if trial.message)
 
 

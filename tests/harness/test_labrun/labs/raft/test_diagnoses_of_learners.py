@@ -30,7 +30,8 @@ def test_mistake_in_a_raft_is_the_first_cause(tmp_path, kind):
 def test_no_cause_points_away_from_an_endless_loop(tmp_path):
     storing = "            if args.PrevLogIndex < len(self.log) and"
     loop = "            while args.PrevLogIndex >= len(self.log):\n                pass\n"
-    failure = diagnose(write_raft(tmp_path, changed(without([]), {storing: loop + storing})), "TestBackup2B", 1)
+    raft = write_raft(tmp_path, changed(without([]), {storing: loop + storing}))
+    failure = next(trial for seed in range(1, 7) if (trial := diagnose(raft, "TestBackup2B", seed)).message)
     assert failure.message.endswith("in Raft.AppendEntries")
     assert not failure.causes
 
