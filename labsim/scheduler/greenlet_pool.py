@@ -7,7 +7,7 @@ idle greenlet refers to nothing of the world that it has served.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import NoReturn
+from typing import NoReturn, cast
 
 from greenlet import getcurrent, greenlet
 
@@ -38,20 +38,22 @@ class GreenletPool:
         while True:
             works.append(greenlet(self._serve, self.root).switch(works))
 
-    def _serve(self, works: list[Work]) -> NoReturn:
+    def _serve(self, works: list[Work | None]) -> None:
         """The life of a greenlet.
 
         This frame can outlive a world, so never assign the work to a variable.
 
         The greenlets share `works`. Each pops its work before running it, so the list is empty while a thread runs.
+        None ends the greenlet. An exception would crash Python if a tracer has been set since the greenlet last ran.
         """
         me = getcurrent()
-        while True:
-            successor = works.pop()()
+        while works[-1] is not None:
+            successor = cast(Work, works.pop())()
             me.gr_context = None  # the context variables of a new thread are empty
             self.idle.append(me)
             works.append(successor.switch())
             del successor
+        works.pop()
 
 
 _last: GreenletPool | None = None
@@ -63,5 +65,5 @@ def pool_of_current_greenlet() -> GreenletPool:
     if _last is None or _last.root is not getcurrent() or _last.spawner.dead:
         _last = GreenletPool(getcurrent())
     while len(_last.idle) > MAX_IDLE:
-        _last.idle.pop().throw()
+        _last.idle.pop().switch(None)
     return _last

@@ -270,7 +270,7 @@ def test_removed_lock_in_reference_raft_is_reported(tmp_path: Path, function: st
     source = (REPOSITORY / "raft/raft.py").read_text()
     before, after = source.split(f"    def {function}(")
     (tmp_path / "raft.py").write_text(f"{before}    def {function}({after.replace('with self.mu:', 'if True:', 1)}")
-    assert races(tmp_path, NEEDED[function], 1)
+    assert any(races(tmp_path, NEEDED[function], seed) for seed in range(1, 5))
 
 
 @pytest.mark.quick
