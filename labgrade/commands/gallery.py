@@ -36,6 +36,7 @@ from contextlib import redirect_stderr, redirect_stdout
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 from labgrade.base.course_solutions import copy_solution
 from labgrade.base.errors import GradingError
@@ -50,7 +51,7 @@ from labgrade.store.trial_results import Graded
 from labgrade.submissions.submission import Submission
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
-from labrun.hunt.search import Hunt, HuntFinding
+from labrun.hunt.search import Hunt
 from labrun.labs import PARTS, lab_of_part
 from labrun.labs.description import Piece
 from labrun.record import Record, without_numbers
@@ -275,6 +276,14 @@ def _broken_rules(records: Sequence[Record]) -> tuple[float, str]:
     return broken.total() / len(records), f" | {broken.most_common(1)[0][0]}" if broken else ""
 
 
+class _Found(NamedTuple):
+    """The figures of a hunt that has found a bug."""
+
+    walks: int
+    cpu: float  # s
+    lines: int  # of the shrunk walk
+
+
 def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> None:
     """Hunt each bug with several seeds, and print how soon it is found: the medians of the hunts that find it.
 
@@ -289,24 +298,25 @@ def hunt_gallery(bugs: Sequence[Bug], seeds: Sequence[int], processes: int) -> N
             share = f"{len(found)} of {len(hunts)}"
             print(f"{bug.name}: {share}", file=sys.stderr, flush=True)
             if found:
-                scenarios = f"{statistics.median(hunt.number for hunt in found):.0f}"
+                scenarios = f"{statistics.median(hunt.walks for hunt in found):.0f}"
                 seconds = f"{statistics.median(hunt.cpu for hunt in found):.1f}"
-                steps = f"{statistics.median(len(hunt.outcome.lines) for hunt in found):g}"
+                steps = f"{statistics.median(hunt.lines for hunt in found):g}"
             else:
                 scenarios, seconds, steps = f">{MAX_WALKS}", "", ""
             rows.append((bug.name, bug.part, share, scenarios, seconds, steps))
     print("\n".join(table(rows, left=2)))
 
 
-def _hunt(bug: Bug, seeds: Sequence[int]) -> list[HuntFinding | None]:
+def _hunt(bug: Bug, seeds: Sequence[int]) -> list[_Found | None]:
     lab = lab_of_part(bug.part)
     references = [locate.find(piece.default, lab.home, piece) for piece in lab.pieces[:-1]]
     target = Target(Solutions.of(*references, _locate(bug, lab.subject)), bug.part)
-    hunts: list[HuntFinding | None] = []
+    hunts: list[_Found | None] = []
     said = io.StringIO()
     with warnings.catch_warnings(action="ignore"), redirect_stdout(said), redirect_stderr(said):
         for seed in seeds:
-            hunts.append(Hunt(target, seed, Amount(scenarios=MAX_WALKS)).run_walks())
+            found = Hunt(target, seed, Amount(scenarios=MAX_WALKS)).run_walks()
+            hunts.append(_Found(found.number, found.cpu, len(found.outcome.lines)) if found else None)
             if len(hunts) == HOPELESS and not any(hunts):
                 break
     return hunts

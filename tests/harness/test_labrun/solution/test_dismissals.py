@@ -66,9 +66,10 @@ def test_wrong_step_is_dismissed_only_at_its_lines(lab: Lab, line, is_dismissed)
 
 @pytest.mark.release
 def test_check_offers_the_comment_and_done_lists_it(lab: Lab):
-    check = "-m2A", "--raft=raft.py", "--check", "-x", "--seed=1000"
+    check = "-m2A", "--raft=raft.py", "--check", "-x", "--seed=1"
     source = PASSES_ON_A_HEARTBEAT
-    for name in ("two-leaders", "leader-without-a-majority"):  # both rules take each sender of entries for a leader
+    # All three take each sender of entries for a leader.
+    for name in ("two-leaders", "leader-without-a-majority", "needless-election"):
         lab.solution(source)
         (comment,) = re.findall(r"(?m)^  (# lab: ignore.*)", lab.run_as_given(*check).stdout.str())
         assert name in comment
