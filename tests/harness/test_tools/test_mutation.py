@@ -210,7 +210,7 @@ EXPLAINED = [
         "of the log contains it",
     ),
 ]
-WITHOUT_EVIDENCE = ("startElection | self.role", "startElection | self.go(")  # no recorded line points there
+WITHOUT_EVIDENCE = ("startElection | self.go(",)  # no recorded line points there
 
 
 @pytest.mark.parametrize(("solution", "place", "kind", "test", "words"), EXPLAINED)

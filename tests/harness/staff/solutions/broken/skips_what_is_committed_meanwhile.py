@@ -8,6 +8,7 @@ Caught by: TestConcurrentStarts2B: apply error: server N apply out of order N
 Caught by: TestConcurrentStarts2B: only N decided for index N; wanted N
 Rate: 50%
 Cause: applies out of order
+Cause: nothing applied
 """
 
 import raft.raft as base

@@ -12,7 +12,7 @@ def TestProof(make_config):
         key = scenario.key_of(old)
         client = scenario.new_client()
         client.Put(key, "x")
-        for _ in range(8):
+        for _ in range(16):
             cfg.stalls.before("ShardKV.PushShards", "with self.mu:", 0.9)
             scenario.move(key, new)
             cfg.sleep(1)
