@@ -146,7 +146,7 @@ class Cluster:
     def _check_timeout_in_wait(self) -> None:
         """End a test on real threads that still waits at its time limit.
 
-        A simulated world has this limit itself. There, reading the clock would also change the schedule of each seed.
+        A simulated world has this limit itself.
         """
         if not self._trial._in_virtual_time and not self._finished:
             self.checkTimeout()

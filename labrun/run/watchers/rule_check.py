@@ -119,7 +119,7 @@ class RuleCheck:
         return self
 
     def now(self) -> float:
-        """Return the time of the trial (s). Unlike a test's own look at the clock, this lets no other thread run."""
+        """Return the time of the trial (s)."""
         return self._journal.now()
 
     def catch_up(self) -> None:
