@@ -29,7 +29,9 @@ def status(options: argparse.Namespace) -> None:
             return
         agenda = make_agenda(ClassResults(course, trials))
         decisions = [
-            f"line {row.line}, {row.student}: {row.text}" + (f" ({row.signature})" if row.signature else "")
+            f"line {row.line}, {row.student}: {row.text}"
+            + (f" (ended: {row.ended})" if row.ended else "")
+            + (f" ({row.signature})" if row.signature else "")
             for row in agenda.decisions
         ]
         show(

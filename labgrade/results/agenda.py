@@ -15,7 +15,7 @@ from labgrade.results.grades import Grade, could_not_be_graded, is_of_test_stude
 from labgrade.results.notes import list_notes
 from labgrade.results.texts import first_failure, unchecked_rules
 from labgrade.results.upload_rules import GradebookEntry
-from labgrade.students.matches import joined_names
+from labgrade.students.matches import Matches, joined_names
 from labgrade.students.student import Student
 from labgrade.submissions.similar_submissions import alike
 from labrpc.harness.wording import counted, listed, shown_path
@@ -48,6 +48,8 @@ class Agenda:
     settled: Mapping[str, Sequence[str]] = field(default_factory=dict)  # by submission: notes about chosen files
     decisions: Sequence[DecisionRow] = ()
     excused: Sequence[str] = ()  # students
+    removed: Sequence[str] = ()  # submissions, each with its students
+    out: str = ""  # the grades folder, as a command names it
     uncounted: Collection[str] = ()  # the submissions whose students are all excused
 
     def notes_to_review(self, g: Grade) -> list[str]:
@@ -94,18 +96,21 @@ def make_agenda(results: ClassResults) -> Agenda:
     course, grades = results.course, results.grades.values()
     replaced = [each for each in results.all_entries if each.state == "replaced"]
     doubts = {name: current.submission.doubts for name, current in course.counting.items()}
+    removed = course.match([course.everybody[name].submission for name in course.removed])
     return Agenda(
         questions=[*results.texts(), *_questions_about_grades(results)],
         notes=list_notes(results),
         replacements=[f"{each.label}: {each.grade or 'no grade'} by {each.score:g}" for each in replaced],
         to_contact=[_message_about(g, results) for g in grades if could_not_be_graded(g) and not g.withheld],
-        missing=[] if results.about_class else _missing_submissions(results),
+        missing=[] if results.about_class else _missing_submissions(results, removed),
         similar=_similar_submissions(results),
         from_partners=_scores_from_partners(results),
         settled={g.name: (*doubts[g.name], *g.choices) for g in grades if not g.reason},
         decisions=list_decisions(results),
         excused=list(dict.fromkeys(student.label for student in results.excused)),
         uncounted=results.uncounted,
+        removed=[f"{name} ({names})" if (names := removed.names(name)) else name for name in sorted(course.removed)],
+        out=shlex.quote(shown_path(course.out)),
     )
 
 
@@ -149,10 +154,10 @@ def _message_about(g: Grade, results: ClassResults) -> MessageToStudent:
     return MessageToStudent(g.name, g.names or g.student or g.name, emails, text)
 
 
-def _missing_submissions(results: ClassResults) -> list[MessageToStudent]:
+def _missing_submissions(results: ClassResults, removed: Matches) -> list[MessageToStudent]:
     """The messages for the students to whom no submission can belong, and who are not excused."""
     course = results.course
-    listed_already = {*course.matches.in_doubt, *(student.who for student in results.excused)}
+    listed_already = {*course.matches.in_doubt, *removed.have_own, *(student.who for student in results.excused)}
     text = f"We have not received your {course.grading.syllabus.piece.name}."
     messages = []
     for x in course.roster.students if course.roster else ():

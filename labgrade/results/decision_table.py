@@ -18,17 +18,17 @@ class DecisionRow(NamedTuple):
     text: str
     signature: str  # the login, the day and the reason
     line: int  # in decisions.toml
+    ended: str = ""  # why the decision no longer counts; "" if it counts
 
 
 def list_decisions(results: ClassResults) -> list[DecisionRow]:
     rows = []
     for line, decision in results.course.decisions.with_lines():
         text = _describe(decision, results)
-        if end := _why_ended(decision, results):
-            text += f" (ended: {end})"
+        end = _why_ended(decision, results)
         day = f"{decision.at:%Y-%m-%d}" if isinstance(decision.at, date) else ""
         signature = ", ".join(filter(None, [one_line(decision.by), day, shown(decision.reason)]))
-        rows.append(DecisionRow(_student_of(decision, results), text, signature, line))
+        rows.append(DecisionRow(_student_of(decision, results), text, signature, line, end))
     return rows
 
 
