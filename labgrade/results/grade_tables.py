@@ -39,4 +39,8 @@ def _row(g: Grade, grading: Grading) -> dict[str, object]:
         row["paper"] = paper_summary(g)
     row |= {"look at": "; ".join(g.look), "first failure": first_failure(g), "names": g.names, "graded": g.solution}
     row["withheld"] = g.withheld or "it could not be graded" * could_not_be_graded(g)
-    return row | {"hours_late": "" if g.hours_late is None else g.hours_late, "kept": g.kept}
+    row |= {"hours_late": "" if g.hours_late is None else g.hours_late, "kept": g.kept}
+    row["scaled_score"] = "" if g.scaled_score is None else g.scaled_score
+    row["scaled_max_score"] = g.scaled_max_score
+    row["late_penalty"] = "" if g.withheld else g.penalty  # an answer may change it
+    return row

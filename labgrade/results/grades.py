@@ -38,6 +38,7 @@ MAX_FILES = 10  # that a grade names for one piece
 MAX_WARNING = 600  # characters; the lab's own warnings are shorter, and end with their advice
 STILL_TOO_BUSY = "the machine was too busy to judge; rerun the command to retry them"
 HIDDEN = "this test is hidden, so the feedback has no details"
+HIDDEN_QUESTION = "the staff must answer a question about a hidden test"
 CANNOT_RUN = {"import", "exit", "forbidden", "unsupported"}  # causes of failures before a solution has done anything
 
 
@@ -122,13 +123,34 @@ class Grade:
     notice: str = ""  # tells the students that the score does not count for some of them
     final_score: float | None = None  # the score or the kept grade, on the lab's scale; None if neither counts
 
+    def to_class_scale(self, points: float) -> float:
+        """Convert a total of the lab's points as the upload does. Converted parts would not add up, once rounded."""
+        return scaled(points, self.max_score, self.max_in_class_list)
+
+    @property
+    def scaled_score(self) -> float | None:
+        """The score that counts, on the class list's scale; None if none counts."""
+        return None if self.final_score is None else self.to_class_scale(self.final_score)
+
+    @property
+    def scaled_max_score(self) -> float:
+        """The maximum of `scaled_score`."""
+        return self.max_in_class_list or self.max_score
+
+    @property
+    def is_scaled(self) -> bool:
+        return self.scaled_max_score != self.max_score
+
     @property
     def lateness(self) -> str:
+        """The delay and its penalty in words; "" while the score is withheld, because an answer may change both."""
         if self.withheld:
             return ""
         if not self.penalty:
             return self.how_late if self.hours_late else ""
         points = "point is" if self.penalty == 1 else "points are"
+        if self.is_scaled:  # the score beside this text has another unit
+            points = "of the lab's points is" if self.penalty == 1 else "of the lab's points are"
         return f"{self.how_late}: {self.penalty:g} {points} lost ({100 * self.late_share:g}%)"
 
     @property
@@ -145,20 +167,10 @@ def without_secrets(g: Grade) -> Grade:
         causes = dict.fromkeys(failure.cause for failure in t.failures)
         failures = [Failure(HIDDEN, [], "", cause=cause) for cause in causes][:1]
         tests.append(replace(t, failures=failures, warnings={}, unchecked=[]) if t.is_hidden else t)
-    return replace(g, tests=tests, look=[])
-
-
-def on_class_scale(g: Grade) -> Grade:
-    """The grade as students see it: with all its points on the scale of the class list."""
-
-    def converted(points: float) -> float:
-        return scaled(points, g.max_score, g.max_in_class_list)
-
-    tests = [replace(t, score=converted(t.score), max_score=converted(t.max_score)) for t in g.tests]
-    hunted = [replace(found, cost=converted(found.cost)) for found in g.hunted]
-    score, max_score, penalty = map(converted, (g.score, g.max_score, g.penalty))
-    final = None if g.final_score is None else converted(g.final_score)
-    return replace(g, score=score, max_score=max_score, penalty=penalty, final_score=final, tests=tests, hunted=hunted)
+    withheld = g.withheld
+    if "hidden test" in withheld or any(t.is_hidden and t.test in withheld for t in g.tests):
+        withheld = HIDDEN_QUESTION  # the question may quote the test
+    return replace(g, tests=tests, look=[], withheld=withheld)
 
 
 def grade(graded_class: GradedClass, graded: Graded, lateness: Lateness) -> Grade:
@@ -261,51 +273,57 @@ def hunt_summary(found: HuntResult) -> str:
     return f"{found.part}: a scenario {'shows harm' if found.is_harm else 'fails'}: {found.message}, which costs {cost}"
 
 
-@dataclass(frozen=True)
-class _TestNote:
-    """A warning of one test, or a message about its missing trials."""
+@dataclass
+class TestNote:
+    """A warning, or a message about missing trials, with the tests that have it."""
 
-    test: str
     text: str
+    tests: list[str]
     passed_trials: int = 0  # that had the warning
 
-
-def _staff_notes(tests: Sequence[TestGrade]) -> list[str]:
-    """Describe missing trials and warnings for a human.
-
-    Texts that differ only in numbers become one staff note, which begins with the names of their tests.
-    """
-    notes_by_wording: dict[str, list[_TestNote]] = {}
-    for note in _test_notes(tests):
-        notes_by_wording.setdefault(without_numbers(note.text), []).append(note)
-    merged = [_merge_notes(notes) for notes in notes_by_wording.values()]
-    if len(merged) <= MAX_STAFF_NOTES:
-        return merged
-    return [*merged[:MAX_STAFF_NOTES], f"and {len(merged) - MAX_STAFF_NOTES} other notes"]
+    __test__ = False  # pytest would collect this class, because its name begins with Test
 
 
-def _test_notes(tests: Sequence[TestGrade]) -> list[_TestNote]:
-    """Return the notes on the missing trials of all tests, followed by their warnings."""
+def warnings_of(tests: Iterable[TestGrade]) -> list[TestNote]:
+    """Return each kind of warning once."""
+    notes = []
+    for t in tests:
+        for warning, passed_trials in t.warnings.items():
+            notes.append(TestNote(warning, [t.test], passed_trials))
+    return _merge_notes(notes)
+
+
+def _notes_on_missing_trials(tests: Iterable[TestGrade]) -> list[TestNote]:
     notes = []
     for t in tests:
         for failure in t.failures:
             # A failure without seeds stands for missing trials or, with "import", for a submission that cannot start.
             if not failure.seeds and failure.cause != "import":
-                notes.append(_TestNote(t.test, failure.message))
-    for t in tests:
-        for warning, passed_trials in t.warnings.items():
-            notes.append(_TestNote(t.test, warning, passed_trials))
-    return notes
+                notes.append(TestNote(failure.message, [t.test]))
+    return _merge_notes(notes)
 
 
-def _merge_notes(notes: Sequence[_TestNote]) -> str:
-    """Return one staff note for similar notes: their tests, the first text, and their number of passed trials."""
-    test_names = list(dict.fromkeys(note.test for note in notes))
-    text = f"{listed(test_names)}: {notes[0].text}"
-    passed_trials = sum(note.passed_trials for note in notes)
-    if passed_trials:
-        text += f" (in {counted(passed_trials, 'trial')} that passed)"
-    return text
+def _merge_notes(notes: Iterable[TestNote]) -> list[TestNote]:
+    """Merge the notes whose texts differ only in numbers. The first text stands for the others."""
+    by_wording: dict[str, TestNote] = {}
+    for note in notes:
+        merged = by_wording.setdefault(without_numbers(note.text), TestNote(note.text, []))
+        merged.tests = list(dict.fromkeys(merged.tests + note.tests))
+        merged.passed_trials += note.passed_trials
+    return list(by_wording.values())
+
+
+def _staff_notes(tests: Sequence[TestGrade]) -> list[str]:
+    """Describe missing trials and warnings for a human. Each staff note begins with the names of its tests."""
+    texts = []
+    for note in (*_notes_on_missing_trials(tests), *warnings_of(tests)):
+        text = f"{listed(note.tests)}: {note.text}"
+        if note.passed_trials:
+            text += f" (in {counted(note.passed_trials, 'trial')} that passed)"
+        texts.append(text)
+    if len(texts) <= MAX_STAFF_NOTES:
+        return texts
+    return [*texts[:MAX_STAFF_NOTES], f"and {len(texts) - MAX_STAFF_NOTES} other notes"]
 
 
 def is_finished(g: Grade) -> bool:
@@ -364,7 +382,7 @@ def _grade_test(
         score=policy.score(test, counts.share),
         max_score=points,
         failures=failures,
-        warnings=_count_warnings([_warnings_of(r) for r in records if r.passed]),
+        warnings=_count_warnings([_warnings_in(r) for r in records if r.passed]),
         loads=graded.loads(test),
         broken=sum(bool(r.broken) for r in records),
         unchecked=list(dict.fromkeys(rule for r in records for rule in r.unchecked)),
@@ -373,7 +391,7 @@ def _grade_test(
     )
 
 
-def _warnings_of(record: Record) -> tuple[str, ...]:
+def _warnings_in(record: Record) -> tuple[str, ...]:
     excused = (f"an earlier run failed while the machine was busy: {message}" for message in record.excused)
     return *record.warnings, *(f"(costs no points) {remark}" for remark in (*record.remarks, *excused))
 

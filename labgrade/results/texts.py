@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from typing import NamedTuple
 
 from labgrade.base.policy import Grading
 from labgrade.results.grades import (
@@ -13,8 +15,8 @@ from labgrade.results.grades import (
     TestGrade,
     could_not_be_graded,
     hunt_summary,
-    on_class_scale,
     paper_summary,
+    warnings_of,
 )
 from labrpc.harness.wording import counted, joined, shown_seeds
 from labrun.report.scoring import Scoring
@@ -23,6 +25,54 @@ from labrun.session.command_line import shell
 
 MESSAGE = 200  # the most characters of a message in a table
 NAMES = 30  # the most characters of students' names in a table
+
+
+class SumRow(NamedTuple):
+    """A step from the points of the tests to the score that counts."""
+
+    title: str
+    points: str
+
+
+def sum_rows(g: Grade) -> list[SumRow]:
+    """The rows below the points of the tests, for both forms of the feedback. They add up in the lab's points."""
+    rows = []
+    for found in g.hunted:
+        if found.cost:
+            rows.append(SumRow(f"failed scenario of part {found.part}", f"\N{MINUS SIGN}{found.cost:g}"))
+    if g.withheld or could_not_be_graded(g):
+        return rows
+    if g.penalty:
+        rows.append(SumRow("late penalty", f"\N{MINUS SIGN}{g.penalty:g}"))
+    if rows or g.is_scaled or g.kept:
+        rows.append(SumRow("the lab's score", f"{g.score:g} of {g.max_score:g}"))
+    maximum = f"{g.scaled_max_score:g}"
+    if g.is_scaled:
+        rows.append(
+            SumRow(f"scaled to the gradebook's {maximum} points", f"{g.to_class_scale(g.score):g} of {maximum}")
+        )
+    if g.kept and g.final_score not in (None, g.score):  # a letter, or a group member's grade, has only the notice
+        rows.append(SumRow("the gradebook's grade, which counts", f"{g.scaled_score:g} of {maximum}"))
+    return rows
+
+
+def score_notices(g: Grade) -> list[str]:
+    """The sentences that tell a student why the lab's score does not count."""
+    notices = []
+    if g.withheld:
+        notices.append(f"The score is withheld: {g.withheld.rstrip('.')}.")
+    if g.notice:
+        notices.append(g.notice)
+    return notices
+
+
+def describe_warnings(tests: Iterable[TestGrade]) -> list[str]:
+    """A line for each kind of warning, with all its tests, because a warning may cost points in each of them."""
+    lines = []
+    for note in warnings_of(tests):
+        trials = counted(note.passed_trials, "trial")
+        lines.append(f"warning: {note.text} (in {trials} that passed, of {joined(note.tests)})")
+    return lines
 
 
 def describe_test(t: TestGrade, scoring: Scoring) -> list[str]:
@@ -90,7 +140,11 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str
 
     rows = [row("submission", "student", ["score", *titles], "paper", "")]
     for g in grades:
-        score = "none" if g.withheld or could_not_be_graded(g) else f"{g.score:g}/{g.max_score:g}"
+        points = g.final_score if g.kept else g.score  # the grades of `verify` have no final score
+        if points is None or g.withheld or could_not_be_graded(g):
+            score = "none"
+        else:
+            score = f"{round(points, 2):g}/{g.max_score:g}"
         counts = [f"{t.passed}/{t.trials}" for t in g.tests]
         details = "; ".join(filter(None, [g.kept and f"kept: {g.kept}", g.lateness, first_failure(g)[:MESSAGE]]))
         rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", details))
@@ -142,19 +196,30 @@ def describe_submission(g: Grade) -> list[str]:
 
 def describe_grade(g: Grade, scoring: Scoring, test: str = "") -> list[str]:
     """All lines that a student reads about a submission, or about one of its tests."""
-    g = on_class_scale(g)
     who = f"{g.name} ({g.names})" if g.names else g.name
-    score = "no score" if g.withheld or could_not_be_graded(g) else f"{g.score:g} of {g.max_score:g} points"
-    if g.kept and g.final_score != g.score and not g.withheld:
-        score = f"{g.kept} in the gradebook"
-    lines = [f"{who}: {score}", *filter(None, [g.notice]), *describe_submission(g)]
-    for t in g.tests:
-        if test in ("", t.test) and not g.reason:
-            lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
-            lines += [f"  {line}".rstrip() for line in describe_test(t, scoring)]
+    lines = [f"{who}: {_describe_score(g)}", *score_notices(g), *describe_submission(g)]
+    tests = [t for t in g.tests if test in ("", t.test) and not g.reason]
+    for t in tests:
+        lines += ["", f"{t.test}: {t.score:g} of {t.max_score:g} points"]
+        lines += [f"  {line}".rstrip() for line in describe_test(replace(t, warnings={}), scoring)]
+    for warning in describe_warnings(tests):
+        lines += ["", warning]
     if test:
         return lines
-    return [*lines, *describe_hunts(g.hunted)]
+    lines += describe_hunts(g.hunted)
+    if rows := sum_rows(g):
+        lines.append("")
+    for row in rows:  # not every terminal has a minus sign
+        lines.append(f"{row.title}: {row.points}".replace("\N{MINUS SIGN}", "-"))
+    return lines
+
+
+def _describe_score(g: Grade) -> str:
+    if g.scaled_score is not None:
+        return f"{g.scaled_score:g} of {g.scaled_max_score:g} points"
+    if g.kept and not g.withheld:  # such as a letter
+        return f"{g.kept} in the gradebook"
+    return "no score"
 
 
 def describe_hunts(hunted: Iterable[HuntResult], *, with_scenarios: bool = True) -> list[str]:

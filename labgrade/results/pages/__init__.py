@@ -6,29 +6,39 @@ class page sorts and searches, and the script of the feedback opens its pictures
 
 `NAME/feedback.html` is for the student: points, failures with their messages, likely causes, a command that repeats
 them, one trial's log and picture, and failing scenarios of hunts. `index.html` is for staff: the questions, the
-scores with links, the students to contact, staff notes, the kinds of failure, and the folded notes. `anonymous/` has
-both without names (labgrade.results.pages.anonymous), logs and pictures.
+scores with links, the students to contact, staff notes, the kinds of failure, the failures of hidden tests, and the
+folded notes. `anonymous/` has both without names (labgrade.results.pages.anonymous), logs and pictures.
 
-All points are on the scale of the class list, if it has one, as they are in the upload.
+The pages compute no score. They show `Grade.scaled_score`, which is on the class list's scale, as the upload is. The
+points of tests and penalties are the lab's, so that they add up.
 """
 
 from __future__ import annotations
 
 import os
 import re
+import shlex
 import statistics
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.base.policy import MODES, Grading, describe_harm_cost
+from labgrade.base.program import PROGRAM
 from labgrade.base.scratch import keep_only, update_file
 from labgrade.platforms import platform_called
 from labgrade.results.agenda import Agenda
-from labgrade.results.grades import Grade, is_finished, is_of_test_student, on_class_scale, without_secrets
+from labgrade.results.grades import Grade, TestGrade, is_finished, is_of_test_student, without_secrets
 from labgrade.results.pages.anonymous import anonymize
 from labgrade.results.pages.rendering import STATES, render, state
-from labgrade.results.texts import describe_submission, how_to_get_facts, repeat_on_windows
+from labgrade.results.texts import (
+    describe_submission,
+    describe_warnings,
+    how_to_get_facts,
+    repeat_on_windows,
+    score_notices,
+    sum_rows,
+)
 from labrpc.harness.wording import counted, cut
 from labrun.record import without_numbers
 
@@ -51,14 +61,21 @@ class Histogram(NamedTuple):
 class KindOfFailure(NamedTuple):
     """Failures whose messages differ only in numbers."""
 
-    message: str
+    message: str  # of the first one
     grades: list[Grade]
     tests: list[str]
 
 
+class HiddenFailures(NamedTuple):
+    """The failures of a submission in a hidden test, which its feedback leaves out."""
+
+    grade: Grade
+    test: TestGrade
+    repeat: str  # the command for staff
+
+
 def write_class_pages(out: Path, grades: Sequence[Grade], grading: Grading, agenda: Agenda) -> None:
     """Write the class page, and all pages without names. Raises OSError and GradingError."""
-    grades = list(map(on_class_scale, grades))
     update_file(out / "index.html", _class_page(grades, grading, agenda))
     anonymous = out / "anonymous"
     hidden = anonymize(map(without_secrets, _of_students(grades, agenda)), grading.syllabus.piece)
@@ -71,7 +88,7 @@ def write_class_pages(out: Path, grades: Sequence[Grade], grading: Grading, agen
 def feedback_page(g: Grade, grading: Grading, files: Mapping[str, bytes]) -> bytes:
     """`files` are the logs and pictures that the grade's failures name."""
     scoring = _describe_scoring(g, grading)
-    g = on_class_scale(without_secrets(g))
+    g = without_secrets(g)
     mode = MODES[grading.mode]
     about = [*describe_submission(g), *([f"{mode}, seeds starting at {grading.seed}"] if g.lab else [])]
     functions = {"how_to_get_facts": how_to_get_facts, "repeat_on_windows": repeat_on_windows}
@@ -82,6 +99,9 @@ def feedback_page(g: Grade, grading: Grading, files: Mapping[str, bytes]) -> byt
         g=g,
         mode=mode,
         scoring=scoring,
+        notices=score_notices(g),
+        sum_rows=sum_rows(g),
+        warnings=describe_warnings(g.tests),
         files=_logs_and_pictures(g, files, grading),
         **functions,
     )
@@ -128,8 +148,8 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
     """The class page, whose lists are in the order of `grades`. The anonymous one has no agenda."""
     tests = [t.test for t in grades[0].tests]
     of_students = _of_students(grades, agenda or Agenda())
-    scores = [g.final_score for g in of_students if g.final_score is not None]
-    max_score = max(g.max_score for g in grades)
+    scores = [g.scaled_score for g in of_students if g.scaled_score is not None]
+    max_score = max(g.scaled_max_score for g in of_students)
     lab = next((f"; lab {g.lab}" for g in grades if g.lab), "")
     trials = f"{grading.describe_trials(t.test for t in grades[0].tests)} of each test in {MODES[grading.mode]}"
     return render(
@@ -147,6 +167,7 @@ def _class_page(grades: Sequence[Grade], grading: Grading, agenda: Agenda | None
         histogram=_histogram(scores, max_score or 1.0),
         states=_count_states(of_students),
         failures=_kinds_of_failure(grades),
+        hidden_failures=_hidden_failures(grades, agenda.out) if agenda else {},
         to_review=[StaffNote(g, text) for g in grades for text in (agenda.notes_to_review(g) if agenda else g.look)],
         notes=[StaffNote(g, text) for g in grades for text in agenda.notes_on(g)] if agenda else [],
     )
@@ -170,14 +191,25 @@ def _count_states(grades: Sequence[Grade]) -> dict[str, dict[str, int]]:
     return counts
 
 
+def _hidden_failures(grades: Sequence[Grade], out: str) -> dict[str, HiddenFailures]:
+    """The failures of hidden tests by their IDs on the class page, "SUBMISSION/TEST". `out` is quoted for a shell."""
+    found = {}
+    for g in grades:
+        for t in g.tests:
+            if t.is_hidden and any(failure.seeds for failure in t.failures):  # without seeds, no trial has run
+                repeat = f"{PROGRAM} repeat {out} {shlex.join([g.name, t.test])}"
+                found[f"{g.name}/{t.test}"] = HiddenFailures(g, t, repeat)
+    return found
+
+
 def _kinds_of_failure(grades: Sequence[Grade]) -> list[KindOfFailure]:
     """The kinds of failure in a class, the most frequent first."""
     kinds: dict[str, KindOfFailure] = {}
     for g in grades:
         for t in [] if g.reason else g.tests:  # submissions with a reason are among the students to contact
             for first_line in (f.message.partition("\n")[0] for f in t.failures if f.cause != "not_run"):
-                message = without_numbers(first_line)
-                kind = kinds.setdefault(message[:MAX_COMPARED], KindOfFailure(message, [], []))
+                wording = without_numbers(first_line)[:MAX_COMPARED]
+                kind = kinds.setdefault(wording, KindOfFailure(first_line, [], []))
                 if not kind.grades or kind.grades[-1] is not g:
                     kind.grades.append(g)
                 if t.test not in kind.tests:

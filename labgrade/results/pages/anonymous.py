@@ -12,6 +12,7 @@ from labgrade.submissions.export_names import names_a_person, parse_name, withou
 from labrun.labs.description import Piece
 
 FILE = re.compile(r"""[^\s'"(),:]+\.(?:py|zip|tar|gz|tgz)\b""")
+KEPT_NOTICE = "The gradebook has a different grade for a student of this submission, and that grade counts."
 
 
 def anonymize(grades: Iterable[Grade], piece: Piece) -> list[Grade]:
@@ -24,7 +25,9 @@ def anonymize(grades: Iterable[Grade], piece: Piece) -> list[Grade]:
 def _hide(g: Grade, own: str, piece: Piece) -> Grade:
     """The grade under the name `own`, without names, digests, logs, pictures, and staff notes.
 
-    The reason why a submission could not be read may list its files, so a general sentence replaces it.
+    The reason why a submission could not be read may list its files, so a general sentence replaces it. General
+    sentences also replace the reasons for a withheld score and a kept grade. The points stay, so that both class pages
+    have the same statistics.
     """
     file = g.path.rpartition("/")[2]
     names = {g.name, g.student, g.id, without_suffix(file), without_suffix(parse_name(file).file)}
@@ -58,8 +61,22 @@ def _hide(g: Grade, own: str, piece: Piece) -> Grade:
         )
         for found in g.hunted
     ]
-    anonymous = Grade(own, "", g.score, g.max_score, lab=g.lab, reason=hidden(g.reason), tests=tests, hunted=hunted)
-    final_score = None if g.final_score is None else g.score  # a kept grade might identify its student
-    return replace(
-        anonymous, pythons=g.pythons, withheld="a question is open" if g.withheld else "", final_score=final_score
+    return Grade(
+        name=own,
+        path="",
+        score=g.score,
+        max_score=g.max_score,
+        final_score=g.final_score,
+        max_in_class_list=g.max_in_class_list,
+        late=bool(g.penalty),  # without the delay and the deadline, which may be the student's own
+        penalty=g.penalty,
+        late_share=g.late_share,
+        withheld="a question is open" if g.withheld else "",
+        kept="the gradebook's grade" if g.kept else "",
+        notice=KEPT_NOTICE if g.kept else "",
+        lab=g.lab,
+        pythons=g.pythons,
+        reason=hidden(g.reason),
+        tests=tests,
+        hunted=hunted,
     )

@@ -29,7 +29,31 @@ for (const button of table.tHead.querySelectorAll("button")) {
   button.addEventListener("click", () => sort(button.closest("th")));
 }
 
-document.querySelector("#search").addEventListener("input", (event) => {
-  const words = event.target.value.toLowerCase();
-  for (const row of body.rows) row.hidden = !row.textContent.toLowerCase().includes(words);
-});
+// Unicode does not split these letters into a plain letter and an accent.
+const PLAIN_LETTERS = { ß: "ss", æ: "ae", œ: "oe", ø: "o", ł: "l", đ: "d", ð: "d", þ: "th", ı: "i" };
+
+// Returns the words of a text in lower case, without accents and punctuation.
+function words(text) {
+  const unaccented = text.normalize("NFKD").toLowerCase().replace(/\p{M}/gu, "");
+  const plain = Array.from(unaccented, (letter) => PLAIN_LETTERS[letter] ?? letter).join("");
+  return plain.match(/[\p{L}\p{N}]+/gu) ?? [];
+}
+
+// The parts of "O'Brien" are joined, so that "obrien" finds the row. Points would match too many searches for an ID.
+function searchableText(row) {
+  const cells = row.querySelectorAll("td:not(.number, .links)");
+  const chunks = Array.from(cells, (cell) => cell.textContent.split(/\s+/)).flat();
+  return chunks.map((chunk) => words(chunk).join("")).join(" ");
+}
+
+const searchBox = document.querySelector("#search");
+const texts = new Map(Array.from(body.rows, (row) => [row, searchableText(row)]));
+
+function filterRows() {
+  const wanted = words(searchBox.value);
+  for (const [row, text] of texts) row.hidden = !wanted.every((word) => text.includes(word));
+}
+
+searchBox.addEventListener("input", filterRows);
+// After Back, the browser restores the box's text without an input event, and may do so just after pageshow.
+addEventListener("pageshow", () => setTimeout(filterRows));

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from labgrade.results.agenda import MessageToStudent
-from labgrade.results.grades import Grade, TestGrade, could_not_be_graded, hunt_summary
+from labgrade.results.grades import TestGrade, could_not_be_graded, hunt_summary
 from labgrade.results.texts import first_failure
 from labrpc.harness.wording import counted, shown_seeds
 from labwatch import picture
@@ -56,12 +56,13 @@ def load_templates() -> Environment:
     }
     environment.filters |= {
         "counted": counted,
+        "could_not_be_graded": could_not_be_graded,
         "first_failure": first_failure,
         "hunt_summary": hunt_summary,
         "keep_options_whole": keep_options_whole,
         "mailto": _mailto,
         "number": "{:g}".format,
-        "score": _score,
+        "score": _format_score,
         "seeds": shown_seeds,
         "short": lambda test: test.removeprefix("Test"),
         "split_at_code": re.compile("`([^`]+)`").split,  # every second piece was in backticks
@@ -78,8 +79,8 @@ def state(t: TestGrade) -> str:
     return "part" if t.score else "bad"
 
 
-def _score(g: Grade) -> str:
-    return "\u2013" if g.withheld or could_not_be_graded(g) else f"{g.score:g}"
+def _format_score(score: float | None) -> str:
+    return "\N{EN DASH}" if score is None else f"{score:g}"
 
 
 def _mailto(message: MessageToStudent, subject: str) -> str:

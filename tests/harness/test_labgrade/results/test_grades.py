@@ -17,9 +17,9 @@ from labgrade.results.grades import (
     grade,
     is_finished,
     is_of_test_student,
-    on_class_scale,
     without_secrets,
 )
+from labgrade.results.texts import sum_rows
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.trial_results import Graded
 from labgrade.students.lateness import Lateness
@@ -140,11 +140,30 @@ def test_hunt_costs_a_share_of_its_own_part_and_a_passed_hunt_is_not_listed():
     assert [(each.part, each.cost) for each in found.hunted] == [("2A", 2.5)]
 
 
-def test_all_points_are_shown_on_the_scale_of_the_class_list():
+def test_costs_add_up_in_the_labs_points_and_only_the_total_is_scaled():
     found = graded(LOSES_Y, hunts=FOUND, late=True, late_penalty=0.2, **HUNTS)
-    shown = on_class_scale(replace(found, max_in_class_list=60))
-    assert (shown.score, shown.max_score, shown.penalty, shown.hunted[0].cost) == (12, 60, 3, 5)
-    assert [(test.score, test.max_score) for test in shown.tests] == [(20, 20), (0, 40)]
+    shown = replace(found, max_in_class_list=60, final_score=found.score)
+    assert (shown.scaled_score, shown.scaled_max_score) == (12, 60)
+    assert [(test.score, test.max_score) for test in shown.tests] == [(10, 10), (0, 20)]
+    assert sum_rows(shown) == [
+        ("failed scenario of part 2A", "\N{MINUS SIGN}2.5"),
+        ("late penalty", "\N{MINUS SIGN}1.5"),
+        ("the lab's score", "6 of 30"),
+        ("scaled to the gradebook's 60 points", "12 of 60"),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("withheld", "shown"),
+    [
+        ("TestY2B reads `log`", "the staff must answer a question about a hidden test"),
+        ("a hidden test reads `log`", "the staff must answer a question about a hidden test"),
+        ("trials are missing", "trials are missing"),
+    ],
+)
+def test_reason_for_a_withheld_score_does_not_quote_a_hidden_test(withheld, shown):
+    tests = [TestGrade("TestY2B", 0, 1, 0, 10, [], is_hidden=True)]
+    assert without_secrets(Grade("ada", "raft.py", 0, 10, tests=tests, withheld=withheld)).withheld == shown
 
 
 @pytest.mark.parametrize(
