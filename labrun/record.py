@@ -71,6 +71,13 @@ WRONG_RESULTS = ("wrong result", "served by a minority")
 """The kinds of failures that no delay explains."""
 
 
+class AttributeRead(NamedTuple):
+    """A test has read an attribute of a server, or has called its method."""
+
+    name: str
+    place: str  # in the test or its helper, such as "test_mine.py:10"
+
+
 @dataclass(frozen=True, kw_only=True)
 class Record:
     """One trial of one lab test."""
@@ -125,6 +132,7 @@ class Record:
     failure_kind: str = ""  # of a check that has failed, such as "wrong result"; the words may change in any release
     groups: tuple[str, ...] = ()  # after a hang in part 4B: a row with the state of each group
     breaks_safety: bool = False  # whether the trial has done harm; see `is_harm`
+    reads_outside_api: tuple[AttributeRead, ...] = ()  # with isolated servers: the test's first read of each such name
     all_findings: tuple[StoredFinding, ...] = ()  # the source of the fields about findings
 
     def __post_init__(self) -> None:

@@ -36,6 +36,7 @@ class EntryPoint:
     module: str = ""  # a module beside the piece's main file that may define it
     noun: str = ""  # for what it makes, in messages about fields (labwatch.state.recording.Part); by default the role
     method: str = ""  # by which the recorder recognises the object while the function makes it
+    api: tuple[str, ...] = ()  # a server's documented attributes; an instructor's own lab has them in its skeleton
 
     def __str__(self) -> str:
         return f"{self.name}({self.parameters})"

@@ -12,7 +12,7 @@ from warnings import WarningMessage
 
 from labrpc.harness.config import Trial
 from labrpc.harness.failures import kind_of
-from labrun.record import cause_of
+from labrun.record import AttributeRead, cause_of
 from labrun.run.evidence import complaints_of_labgob, describe_error, has_facts, line_at
 from labrun.run.trial_settings import FOR_PICTURE, TrialSettings
 from labrun.run.watchers.busy_loops import BusyLoop
@@ -59,6 +59,7 @@ class Observations:
     busy_loop: BusyLoop | None = None
     wake_ups: WakeUps | None = None  # only counted with a recording
     standstills: Sequence[tuple[float, float]] = ()  # see labrun.run.watchers.standstills
+    reads_outside_api: tuple[AttributeRead, ...] = ()  # only found with isolated servers
     overload: str = ""  # why a busy machine has spoilt the trial (labrun.run.busy_machine)
 
 

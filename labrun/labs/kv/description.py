@@ -10,7 +10,9 @@ SERVICE = Piece(
     help="for lab 3: your key/value service, a folder with server.py and client.py (default: in a clone, mykv "
     "if it exists, or the reference service). If the folder also contains raft.py, that file is the default for --raft",
     entry_points=(
-        EntryPoint("service", "StartKVServer", "servers, me, persister, maxraftstate", method="Kill"),
+        EntryPoint(
+            "service", "StartKVServer", "servers, me, persister, maxraftstate", method="Kill", api=("Kill", "rf")
+        ),
         EntryPoint("clerk", "MakeClerk", "servers", module="client", method="Append"),
     ),
     files=tuple(File(f"kvraft/{name}.py", f"kvraft/skeleton/{name}.py") for name in ("server", "client", "common")),

@@ -8,7 +8,16 @@ RAFT = Piece(
     option="--raft",
     help="the Raft to test, which must define Make: a file, a package, a folder that contains raft.py, or a dotted "
     "module name (default: the 'raft' ini setting; in a clone, myraft.py if it exists; or raft/raft.py)",
-    entry_points=(EntryPoint("raft", "Make", "peers, me, persister, applyCh", noun="server", method="GetState"),),
+    entry_points=(
+        EntryPoint(
+            "raft",
+            "Make",
+            "peers, me, persister, applyCh",
+            noun="server",
+            method="GetState",
+            api=("GetState", "Start", "Snapshot", "CondInstallSnapshot", "Kill"),
+        ),
+    ),
     files=(File("raft/raft.py", "raft/skeleton.py"),),
     usual_files=("raft.py", "raft/raft.py", "myraft.py"),
     setting="raft",

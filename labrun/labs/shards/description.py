@@ -16,7 +16,7 @@ CONTROLLER = Piece(
     help="for lab 4: your shard controller, a folder with server.py and client.py (default: in a clone, myctrler if "
     "it exists, or the reference controller)",
     entry_points=(
-        EntryPoint("controller", "StartServer", "servers, me, persister", method="Kill"),
+        EntryPoint("controller", "StartServer", "servers, me, persister", method="Kill", api=("Kill", "rf")),
         EntryPoint("controller clerk", "MakeClerk", "servers", module="client", noun="clerk", method="Query"),
     ),
     files=tuple(File(f"shardctrler/{name}.py", f"shardctrler/skeleton/{name}.py") for name in _MODULES),
@@ -35,7 +35,11 @@ SHARDED_SERVICE = Piece(
     "the defaults for --shardctrler and --raft",
     entry_points=(
         EntryPoint(
-            "service", "StartServer", "servers, me, persister, maxraftstate, gid, ctrlers, make_end", method="Kill"
+            "service",
+            "StartServer",
+            "servers, me, persister, maxraftstate, gid, ctrlers, make_end",
+            method="Kill",
+            api=("Kill", "rf"),
         ),
         EntryPoint("clerk", "MakeClerk", "ctrlers, make_end", module="client", method="Append"),
     ),

@@ -123,7 +123,8 @@ class Judging:
         if isinstance(failure, TooBusy) and failure.__cause__:
             excused = [message_of(failure.__cause__)]
         record = plain_failure(self._item, self._lab_item.settings, cause_of(failure), message_of(failure))
-        keep_unexplained(self._item.config, record.changed(excused=tuple(excused)))
+        record = record.changed(excused=tuple(excused), reads_outside_api=self.run.seen.reads_outside_api)
+        keep_unexplained(self._item.config, record)
 
     # --- a busy machine ---
 

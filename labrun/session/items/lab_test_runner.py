@@ -106,7 +106,15 @@ class LabTestRunner(ItemRunner):
         return self._lab_item.test()
 
     def record(self, error: BaseException | None) -> Record:
-        return super().record(error).changed(busy_runs=self._judging.busy_runs, excused=tuple(self._judging.excused))
+        return (
+            super()
+            .record(error)
+            .changed(
+                busy_runs=self._judging.busy_runs,
+                excused=tuple(self._judging.excused),
+                reads_outside_api=self._judging.run.seen.reads_outside_api,
+            )
+        )
 
     def report(self, report: pytest.TestReport, call: pytest.CallInfo[None]) -> None:
         if not self._judging.is_in_test:

@@ -50,6 +50,7 @@ class ServiceJudge(RaftJudge):
             return SimpleNamespace(_lab_process=process, **methods)  # for `process_of`
         if len(parts) > 1:
             vars(parts[0])["rf"] = parts[1]
+            vars(parts[1])["_lab_role"] = "raft"
         return super()._stand_in(role, process, parts)
 
 

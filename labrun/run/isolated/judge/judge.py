@@ -31,6 +31,7 @@ from typing import Any, ClassVar, NoReturn, Protocol, runtime_checkable
 import msgspec
 
 from labrpc.harness.instance import Instance
+from labrun.run.isolated.judge.attribute_reads import AttributeReads
 from labrun.run.isolated.judge.clock import JudgeClock
 from labrun.run.isolated.judge.reports import Reports
 from labrun.run.isolated.judge.server_proxy import Handlers, RemoteObject, ServerProxy, Shared, process_of
@@ -67,10 +68,12 @@ class Judge:
         makers = {entry.role: _runs_elsewhere for source in load.sources for entry in source.piece.entry_points}
         self.trial = world.import_module(harness).Trial.of(makers, *trial, virtual=self.clock.is_virtual, host=self)
         self.reports = Reports(self.trial, world.now, self.name_of)
+        self.reads = AttributeReads(source.piece for source in load.sources)
         self._shared = Shared(
             self.clock,
             ThreadPool(world.scheduler),
             self.reports,
+            self.reads,
             labrpc=world.import_module("labrpc"),
             crashed=world.import_module("labrpc.harness.stacks.leaks").Crashed,
         )

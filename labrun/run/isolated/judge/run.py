@@ -148,6 +148,7 @@ class IsolatedRun(WorldRun):
         self.seen.busy_loop = judge.reports.busy_loop
         self.seen.self_deadlocks = judge.reports.self_deadlocks
         self.seen.locked_call = judge.reports.locked_call
+        self.seen.reads_outside_api = tuple(judge.reads.found.values())
 
 
 class RealTimeIsolatedRun(IsolatedRun):

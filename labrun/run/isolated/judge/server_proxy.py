@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import functools
 import itertools
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -18,6 +19,7 @@ from labrpc.harness.failures import LabFailure
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.wording import MAX_TEXT, shown
 from labrun.record import CAUSES
+from labrun.run.isolated.judge.attribute_reads import AttributeReads
 from labrun.run.isolated.judge.clock import JudgeClock
 from labrun.run.isolated.judge.reports import ProcessDied, RemoteTraceback, Reports
 from labrun.run.isolated.judge.thread_pool import ThreadPool
@@ -88,6 +90,7 @@ class Shared:
     clock: JudgeClock
     workers: ThreadPool
     reports: Reports
+    reads: AttributeReads
     labrpc: Any  # the module, as the judge's world has it
     crashed: type[BaseException]  # labrpc.harness.stacks.leaks.Crashed, as the judge's world has it
     quota: Quota = field(default_factory=Quota)
@@ -166,7 +169,8 @@ class ServerProxy:
         decode = functools.partial(wire.decode, wire.decoder(list[wire.Made]))
         made: list[wire.Made] = self._value(function, answer, decode)
         self.made = True
-        return [RemoteObject(self, number, sanitized(part, self._private_folder)) for number, part in enumerate(made)]
+        made = [sanitized(part, self._private_folder) for part in made]
+        return [RemoteObject(self, number, part, role, self._shared.reads) for number, part in enumerate(made)]
 
     def kill(self) -> None:
         """Call Kill. A failure is kept (Reports.fail), not raised."""
@@ -463,15 +467,18 @@ class ServerProxy:
 class RemoteObject:
     """The judge's stand-in for an object in a server process. Its methods run there, and its attributes are copies."""
 
-    def __init__(self, process: ServerProxy, number: int, made: wire.Made) -> None:
+    def __init__(self, process: ServerProxy, number: int, made: wire.Made, role: str, reads: AttributeReads) -> None:
         self._lab_process = process
         self._lab_number = number
         self._lab_made = made
+        self._lab_role = role  # decides which attributes are its API
+        self._lab_reads = reads
 
     def __repr__(self) -> str:
         return self._lab_made.shown
 
     def __getattr__(self, name: str) -> Any:
+        self._lab_reads.note(self._lab_role, name, sys._getframe(1))
         if name in self._lab_made.methods:
             return self._lab_process.method(name, self._lab_number)
         if name in self._lab_process.methods or name.startswith("__"):
