@@ -18,6 +18,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import scratch_folder
 from labgrade.commands.verify import SOLUTION, assemble
+from labgrade.results.hidden_reads import describe_hidden_reads
 from labgrade.running.batch import open_batch
 from labgrade.running.block_runner import JUDGE_START, BlockRunner
 from labrpc.harness.wording import counted
@@ -34,6 +35,8 @@ def check_fit(grading: Grading, tests: Mapping[str, str], container: Container) 
     solution = "the course's solution" if grading.solutions else "the lab's reference solution"
     print(f"timing {solution}, which can take a few minutes", flush=True)
     records, scenarios = run_sample(container.fit(grading), tests, container.seconds_for_trials)
+    if hidden_reads := describe_hidden_reads(records, grading):  # an autograder cannot ask the staff about a failure
+        raise GradingError("\n".join([*hidden_reads, "No zip was written"]))
     print(*judge_fit(grading, tests, container, records, scenarios), sep="\n")
 
 

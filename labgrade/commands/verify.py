@@ -1,7 +1,8 @@
 """`verify`: show that the course's solution gets full points under a policy, and that the skeleton does not.
 
 Both are graded as submissions are: with the policy's tests, trials, hunts, limits and sandbox. The solution and the
-course's tests run from copies with only the files that a handout or an autograder would get.
+course's tests run from copies with only the files that a handout or an autograder would get. A hidden test must use
+only the solution's API (labgrade.results.hidden_reads).
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.base.selection import collect
 from labgrade.handout.lab_copy import copy_files
 from labgrade.results.grades import Grade, could_not_be_graded, grade, is_finished
+from labgrade.results.hidden_reads import describe_hidden_reads
 from labgrade.results.texts import closing_table, describe_test, first_failure
 from labgrade.running.batch import open_batch
 from labgrade.running.progress import run
@@ -34,7 +36,7 @@ SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 
 
 def verify(grading: Grading, processes: int) -> int:
-    """Grade both, and print the results. Return 1 if one of them is not as it should be. Raises GradingError."""
+    """Grade both, and print the results. Return 1 if a verdict is WRONG. Raises GradingError."""
     tests = collect(grading)
     pieces, subjects = grading.pieces_of(tests), {grading.lab_of(test, part).subject for test, part in tests.items()}
     places = {piece: _place_of(grading, piece) for piece in pieces}
@@ -58,10 +60,13 @@ def verify(grading: Grading, processes: int) -> int:
         solution, *skeletons = grades = [
             grade(batch.graded_class, graded, Lateness(ON_TIME)) for graded in batch.graded
         ]
+        records = batch.graded_class.submissions[SOLUTION].records()["trials"]
+        hidden_reads = describe_hidden_reads(records.values(), grading)
     print(*closing_table(grades, grading, tests), sep="\n")
     print(*_describe_losses(solution, grading.scoring), sep="\n")
     print(describe_strictness(grading, tests))
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
+    verdicts += [(False, sentence) for sentence in hidden_reads]
     for is_right, text in verdicts:
         print(f"{'ok' if is_right else 'WRONG'}: {text}")
     if not skeletons:
