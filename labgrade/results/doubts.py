@@ -11,6 +11,7 @@ from labgrade.base.questions import Answer, Question, grade_new_download, pass_n
 from labgrade.platforms.common import NOT_HANDED_IN
 from labgrade.results.attempts import Attempts, topic_of_attempt
 from labgrade.results.grades import Grade, describe_doubt, is_finished, is_of_test_student, uploaded_names
+from labgrade.results.hidden_reads import question_about_hidden_reads
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current
 from labgrade.store.decisions import DIGITS, Choose, Correct, Late
@@ -114,6 +115,8 @@ def about_score(
         yield Question("trials are missing", (RUN_TRIALS,))
     if not g.reason:
         yield from _about_choices(course, current, graded_class, g)
+        if question := question_about_hidden_reads(graded, grading):
+            yield question
     if (g.score or g.penalty) and not (lateness.delay.has_known_cost(grading.late_penalty) or is_of_test_student(g)):
         yield lateness.question
     former = (current.correction or current.upload).former_score
