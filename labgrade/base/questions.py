@@ -42,7 +42,7 @@ class Question:
     problem: str
     answers: tuple[Answer, ...] = ()
     topic: str = field(default="", compare=False)  # if `accept` answers it: that decision's value in decisions.toml
-    needs_name: bool = False  # whether `accept --all` leaves it open
+    is_for_all: bool = False  # whether `accept --lateness` answers it once for the class
 
     def text_for(self, names: Sequence[str], out: Path) -> str:
         """Return the question about some submissions, or without `names` about all of them."""
@@ -62,5 +62,9 @@ def grade_new_download(purpose: str) -> Answer:
     return Answer(purpose, "grade SUBMISSIONS --out {out}")
 
 
+def take_back(purpose: str, id: str) -> Answer:
+    return Answer(purpose, "undo {out}", id)
+
+
 def pass_policy(purpose: str) -> Answer:
-    return Answer(purpose, "grade --out {out} --policy POLICY")
+    return Answer(purpose, "return {out} --policy POLICY")

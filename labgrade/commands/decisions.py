@@ -16,7 +16,7 @@ from labgrade.platforms.gradescope import Submitter
 from labgrade.results.class_results import ClassResults, Doubts
 from labgrade.results.upload_rules import GradebookEntry
 from labgrade.store.course import Course
-from labgrade.store.decisions import DIGITS, Assign, Confirm, Keep, Late, OnTime, Remove, Replace, Sender
+from labgrade.store.decisions import DIGITS, Assign, Confirm, ConfirmAll, Keep, Late, OnTime, Remove, Replace, Sender
 from labgrade.students.lookup import Lookup
 from labgrade.students.matching import NOBODY
 from labgrade.students.readings import NameReader, choices
@@ -40,27 +40,27 @@ def remove(options: argparse.Namespace) -> None:
 
 def accept(options: argparse.Namespace) -> None:
     """Answer the open question about some submissions with yes, or else let their scores replace the grades."""
-    if [bool(options.names), options.all, options.listed].count(True) != 1:
-        raise GradingError("accept requires exactly one of: submission names, --all, --listed")
+    if [bool(options.names), options.listed, options.lateness].count(True) != 1:
+        raise GradingError("accept requires exactly one of: submission names, --listed, --lateness")
     with for_changing(options.out) as folder:
         results = ClassResults(Course(folder))
         course, news = results.course, []
-        if options.all:
-            confirmed = [name for name, each in results.questions.items() if each.topic and not each.needs_name]
-            entries = []
-        elif options.listed:
-            confirmed, entries = [], _listed_entries(results)
-        else:
-            confirmed, entries = _named_answers(results, options.names)
+        confirmed, entries = _named_answers(results, options.names)
+        if options.listed:
+            entries = _listed_entries(results)
         for name in confirmed:
             folder.decisions.add(Confirm(name, course.counting[name].digest, results.questions[name].topic))
         if confirmed:
             news.append(f"accepted {listed(confirmed)}")
+        if options.lateness:
+            for topic in sorted({each.topic for each in results.questions.values() if each.is_for_all}):
+                folder.decisions.add(ConfirmAll(topic))
+                news.append(f"accepted: {topic}")
         for each in entries:
             column, date = results.rules.assignment, results.rules.list_date
             folder.decisions.add(Replace(each.key, each.grade, each.score, each.label, column, date))
-        if not (confirmed or entries):
-            news.append("no files need confirmation" if options.all else "nothing is left to accept")
+        if not (news or entries):
+            news.append("nothing is left to accept")
         save_and_publish(course, news, about={*confirmed, *(each.submission for each in entries)})
 
 
@@ -71,7 +71,7 @@ def _named_answers(results: ClassResults, texts: Sequence[str]) -> tuple[list[st
     for text in texts:
         current = course.find(text)
         name, question = current.name, results.questions.get(current.name)
-        own = _entries_called(results, text)
+        own = results.entries_called(text)
         if question and question.topic:
             confirmed.append(name)
         elif question:
@@ -80,7 +80,7 @@ def _named_answers(results: ClassResults, texts: Sequence[str]) -> tuple[list[st
             entries += asked
         elif without_row := [each for each in own if each.state in ("kept", "reopened")]:
             entries += without_row
-        elif any(each.state == "replaced" for each in own):
+        elif any(isinstance(each.answer, Replace) for each in own):
             continue  # this repeats a command
         elif not course.decisions.about(name, current.upload.content, Confirm):
             raise GradingError(f"there is no question about {name}, and no conflicting grade: nothing to accept")
@@ -93,7 +93,7 @@ def keep(options: argparse.Namespace) -> None:
         raise GradingError("keep requires either submission names or --listed")
     with for_changing(options.out) as folder:
         results = ClassResults(Course(folder))
-        entries = [each for each in _listed_entries(results) if each.grade] if options.listed else []
+        entries = [each for each in _listed_entries(results) if not each.is_about_upload] if options.listed else []
         for text in options.names:
             entries += _entries_to_keep(results, text)
         news = []
@@ -109,7 +109,7 @@ def _entries_to_keep(results: ClassResults, text: str) -> list[GradebookEntry]:
     name = course.find(text).name
     if question := results.questions.get(name):
         raise GradingError(f"first answer this question. {question.text_for([name], course.out)}")
-    own = [each for each in _entries_called(results, text) if each.state != "same" and each.has_grade_to_keep]
+    own = [each for each in results.entries_called(text) if _has_grade_to_keep(each)]
     if not own:
         raise GradingError(
             f"the class list has no conflicting grade for {course.matches.names(name) or name}. If the gradebook has "
@@ -118,16 +118,14 @@ def _entries_to_keep(results: ClassResults, text: str) -> list[GradebookEntry]:
     return [each for each in own if each.state == "open"] or own
 
 
+def _has_grade_to_keep(entry: GradebookEntry) -> bool:
+    if entry.state == "same" or entry.is_about_upload:
+        return False
+    return bool(entry.grade or entry.why_by_name or entry.answer)
+
+
 def _listed_entries(results: ClassResults) -> list[GradebookEntry]:
     return [each for each in results.all_entries if each.state == "open" and not each.why_by_name]
-
-
-def _entries_called(results: ClassResults, text: str) -> list[GradebookEntry]:
-    """Return the entries of a submission, or only one member's if the text names a member."""
-    course = results.course
-    entries = results.entries.get(course.find(text).name, [])
-    called = Lookup(course.roster).called(text) if course.roster and text not in course.everybody else []
-    return [each for each in entries if each.student in called] or entries
 
 
 def decide_lateness(course: Course, late: Sequence[str], on_time: Sequence[str]) -> dict[str, str]:

@@ -27,7 +27,7 @@ def explain(options: argparse.Namespace) -> None:
             raise GradingError(f"{name} is removed or replaced, and has no grade")
         if test not in ("", *tests):
             raise GradingError(f"there is no test {test} among {', '.join(tests)}")
-        for note in (*notes_on_results(course.out), *notes_on_edited_files(course)):
+        for note in (*notes_on_results(course.folder), *notes_on_edited_files(course)):
             print(f"labgrade: {note}", file=sys.stderr)
         results = ClassResults(course)
         print("\n".join(_describe(results, name, test)), flush=True)

@@ -12,20 +12,22 @@ from labgrade.base.errors import GradingError
 from labgrade.base.program import PROGRAM
 from labgrade.base.terminal import show
 from labgrade.commands.decisions import decide_lateness
-from labgrade.commands.folder import for_changing, in_todays_format, save_and_publish, write_results
-from labgrade.commands.settings import check_python, new_settings
+from labgrade.commands.folder import for_changing, in_todays_format, open_folder, write_results
+from labgrade.commands.settings import check_python, new_settings, options_for_policy
 from labgrade.results.class_results import ClassResults, Doubts, read_trials
 from labgrade.results.texts import closing_table
 from labgrade.running.batch import Batch
 from labgrade.running.progress import run
+from labgrade.store.class_lists import KeptList
 from labgrade.store.corrections import choose_files, notes_on_edits
 from labgrade.store.course import Course
-from labgrade.store.decisions import Column, Correct, Restore, Status
+from labgrade.store.decisions import Column, Restore, Status
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import SETTINGS, FolderSettings, GradesFolder, read_settings
 from labgrade.store.intake import add_submissions
 from labgrade.students.meanings import Meanings
 from labgrade.students.roster_columns import title_key
+from labgrade.submissions.submission import check_kept_copy
 from labrpc.harness.wording import counted, joined, listed, shown_path, whole_path
 
 
@@ -34,9 +36,8 @@ def grade(options: argparse.Namespace) -> None:
     with in_todays_format(out, may_be_new=bool(options.submissions)):
         before = read_settings(out) if (out / SETTINGS).exists() else None
         settings, notes = new_settings(options, before, out)
-        folder = GradesFolder(out, settings)
-        if before and folder.offers and not options.add_parts:
-            _refuse_further_parts(before, settings, out)
+        folder = open_folder(out, before or settings)
+        _change_settings(folder, settings, adds_parts=options.add_parts)
         course, notes_on_lists = _with_class_lists(folder, options)
         course, names, notes_on_files = _with_submissions(course, options)
         news = decide_lateness(course, options.late, options.on_time)
@@ -73,21 +74,31 @@ def regrade(options: argparse.Namespace) -> None:
 
 def return_grades(options: argparse.Namespace) -> None:
     with for_changing(options.out) as folder:
-        course, notes = _with_class_lists(folder, options)
+        notes: list[str] = []
+        if options.policy:
+            settings, notes = new_settings(options_for_policy(options.policy, folder), folder.settings, folder.out)
+            _change_settings(folder, settings, adds_parts=False)
+        course, notes_on_lists = _with_class_lists(folder, options)
         news = decide_lateness(course, options.late, options.on_time)
-        if news and not (options.roster or options.groups):
-            save_and_publish(course, list(news.values()), about=news)
-        else:
-            save_and_publish(course, [*notes, *news.values()])
+        results = ClassResults(course)
+        folder.save()
+        # An upload after each of several answers would leave the staff with as many files to import.
+        is_answer = not options.roster and any([options.policy, options.column, options.status, options.groups, news])
+        writes_upload = not (is_answer and results.has_questions)
+        about = news if news and not (options.roster or options.groups or options.policy) else None
+        show(*notes, *notes_on_lists, *news.values(), *write_results(results, about, writes_upload=writes_upload))
 
 
-def _refuse_further_parts(before: FolderSettings, settings: FolderSettings, out: Path) -> None:
-    if added := sorted(set(settings.tests.values()) - set(before.tests.values())):
+def _change_settings(folder: GradesFolder, settings: FolderSettings, *, adds_parts: bool) -> None:
+    out = folder.out
+    added = sorted(set(settings.tests.values()) - set(folder.settings.tests.values()))
+    if added and folder.uploads and not adds_parts:
         raise GradingError(
             f"{settings.policy.syllabus.in_words(added)} would change the scores in {shown_path(out)}, which you may "
             "have uploaded. For a new assignment, use a new --out. If the grades of the same assignment should "
-            "change, add --add-parts. Nothing has changed"
+            "change, run `grade` with --add-parts. Nothing has changed"
         )
+    folder.settings = settings
 
 
 def _with_class_lists(folder: GradesFolder, options: argparse.Namespace) -> tuple[Course, list[str]]:
@@ -99,7 +110,7 @@ def _with_class_lists(folder: GradesFolder, options: argparse.Namespace) -> tupl
                 text, _, meaning = value.rpartition("=")
                 folder.decisions.add(kind(text, meaning))
     files = [(options.roster, False), (options.groups, True)]
-    added = [folder.lists.add_file(x, folder.decisions.meanings, is_groups=is_groups) for x, is_groups in files if x]
+    added = [folder.lists.add_file(x, folder.date, is_groups=is_groups) for x, is_groups in files if x]
     course = Course(folder)
     if not course.roster:
         if options.groups or options.column or options.status:
@@ -113,18 +124,34 @@ def _with_class_lists(folder: GradesFolder, options: argparse.Namespace) -> tupl
         )
     notes = [*course.roster.notes, *course.roster.unknown_columns(course.grading.assignment)]
     for kept in added:
-        newest = folder.lists.newest_first(is_groups=kept.is_groups)[0]
-        is_for_delays = any(x.date == newest.date and x.roster is not course.roster for x in course.lists.lists)
-        if newest.digest != kept.digest and not is_for_delays:
-            own, other = (whole_path(shown_path(each.path)) for each in (kept, newest))
-            notes.append(f"{other} counts, because it is newer than {own}. To let {own} count, save it again")
+        notes += _notes_on_place(kept, course)
     return course, notes
+
+
+def _notes_on_place(kept: KeptList, course: Course) -> list[str]:
+    """Say so if a list that the staff has just passed is not the newest one, or may not be a class list at all."""
+    rosters = {each.date: each.roster for each in course.lists.lists}
+    roster = None if kept.is_groups else rosters.get(kept.date)
+    newest = course.folder.lists.newest_first(is_groups=kept.is_groups)[0]
+    if roster and course.lists.current:
+        newest = next(x for x in course.folder.lists.newest_first() if x.date == course.lists.current.date)
+    own, out = whole_path(shown_path(kept.path)), shlex.quote(shown_path(course.out))
+    undo = f"`{PROGRAM} undo {out} {kept.id}`"
+    if newest != kept and not (roster and roster.is_gradescopes_table):
+        counts = f"so the later {whole_path(shown_path(newest.path))} still counts"
+        if kept not in course.folder.lists.new:
+            return [f"the folder already has this list, {counts}. If it is current, run {undo}, and pass it again"]
+        return [f"the times in {own} show that it is an old download, {counts}"]
+    lacks_submitters = len(course.matches.students) < len(course.counting)
+    if roster and not roster.platform and "extension" in roster.columns.values() and lacks_submitters:
+        return [f"{own} is the class list now. If it has only extensions, run {undo}, and pass it to `extend --file`"]
+    return []
 
 
 def _with_submissions(course: Course, options: argparse.Namespace) -> tuple[Course, list[str], list[str]]:
     """Add the submissions of a command. Return the course, the names of those to grade, and notes."""
     folder = course.folder
-    known = len(folder.versions)
+    known = len(folder.all_versions)
     names, notes = list(course.counting), list[str]()
     if options.submissions:
         others = [*map(Path, course.grading.tests), *filter(None, (options.policy, options.roster, options.groups))]
@@ -134,8 +161,7 @@ def _with_submissions(course: Course, options: argparse.Namespace) -> tuple[Cour
     only = list(dict.fromkeys(course.find(text).name for text in options.only))
     if unknown := set(only) - set(names):
         raise GradingError(f"--only {min(unknown)}: the submissions are {listed(names)}")
-    needed = {*only, *(each.submission for each in folder.decisions.of_kind(Correct))}
-    folder.versions[known:] = [s for s in folder.versions[known:] if s.name in needed]
+    folder.all_versions[known:] = [s for s in folder.all_versions[known:] if s.name in only]
     return course.updated(), only, notes
 
 
@@ -145,6 +171,11 @@ def _run_and_publish(
     """Save the inputs, run the missing trials of some submissions, and write the results of the class."""
     folder, trials = course.folder, read_trials(course)
     runnable = [name for name in names if (s := course.counting[name].submission).kept_copy or s.reason]
+    for name in runnable:
+        graded = trials.submissions[name]
+        counts = trials.counts([graded])
+        if anew or graded.outdated or counts.done < counts.total:
+            check_kept_copy(graded.submission)
     batch = Batch(trials, runnable, folder.originals())
     folder.save()
     notes = [*notes, *batch.prepare(anew=anew), *batch.news()]
@@ -156,10 +187,12 @@ def _run_and_publish(
         print(f"stopped. To resume: `{PROGRAM} grade --out {shlex.quote(shown_path(course.out))}`", file=sys.stderr)
         raise
     if folder.decisions.is_edited():  # while the trials ran
-        course = Course(GradesFolder(course.out, folder.settings))
+        course = Course(open_folder(course.out, folder.settings))
+        course.folder.save()
         trials = read_trials(course)
     results = ClassResults(course, trials)
-    next_steps = write_results(results, names if anew else None)
+    writes_upload = not anew and options.roster is not None and not results.has_questions
+    next_steps = write_results(results, names if anew else None, writes_upload=writes_upload)
     shown_grades = [g for g in results.grades.values() if not anew or g.name in names]
     print(*closing_table(shown_grades, course.grading, trials.tests), sep="\n")
     show(*_notes_on_other_pythons(trials), *next_steps)

@@ -177,9 +177,9 @@ def _add_commands_for_corrections(commands: Commands) -> None:
     add("out", type=Path, metavar="OUT", help=OUT)
     add("names", nargs="*", metavar="NAME", help=NAME)
     add(
-        "--all",
+        "--lateness",
         action="store_true",
-        help="confirm the grader's choice of files for all submissions; does not overwrite conflicting grades",
+        help="answer the open questions about the lateness of the whole class with yes",
     )
     add(
         "--listed",
@@ -198,9 +198,21 @@ def _add_commands_for_corrections(commands: Commands) -> None:
         "earlier `keep`; pass those students as NAME",
     )
 
+    add = _add_command(commands, "extend", "grant an extension to a student, or to all students in a file")
+    add("out", type=Path, metavar="OUT", help=OUT)
+    add("name", nargs="?", metavar="STUDENT", help="the student's full name, ID or e-mail address, or a submission")
+    add("date", nargs="*", metavar="DATE", help="the new deadline, such as 2026-12-07 23:59")
+    add("--file", type=Path, metavar="FILE", help="a CSV file with names, IDs or addresses, and a column Extension")
+
+    add = _add_command(commands, "undo", "take back a download, a class list, or an upload that you have not imported")
+    add("out", type=Path, metavar="OUT", help=OUT)
+    add("ids", nargs="+", metavar="ID", help="as `status` lists it")
+
 
 def _add_commands_for_results(commands: Commands) -> None:
-    add = _add_command(commands, "status", "show the grading progress, the open questions, and all decisions")
+    add = _add_command(
+        commands, "status", "show the grading progress, the inputs, the decisions and the open questions"
+    )
     add("out", type=Path, metavar="OUT", help=OUT)
 
     add = _add_command(
@@ -235,8 +247,9 @@ def _add_commands_for_results(commands: Commands) -> None:
     for option, text in views.items():
         add(option, dest="more", action="append_const", const=option, help=text)
 
-    add = _add_command(commands, "return", "regenerate the scores and the feedback without running any trials")
+    add = _add_command(commands, "return", "write the next upload, without running any trials")
     add("out", type=Path, metavar="OUT", help=OUT)
+    add("--policy", type=_policy_file, metavar="FILE", help="apply a changed policy, such as a new deadline")
     _add_class_list(add)
 
 

@@ -14,7 +14,8 @@ from labgrade.base.errors import GradingError
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.policy import KEYS, Grading
 from labgrade.base.selection import collect, notes_on_tests, with_hidden_names
-from labgrade.store.grades_folder import FolderSettings, draw_seed
+from labgrade.commands.options import parse_options
+from labgrade.store.grades_folder import FolderSettings, GradesFolder, draw_seed
 from labgrade.store.policy_file import describe_source
 from labgrade.submissions.similar_submissions import outlines_of_solution
 from labrpc.harness.wording import joined
@@ -46,6 +47,13 @@ def new_settings(
         _check_fixed_settings(before.policy, grading, out)
     settings = FolderSettings(grading, collect(grading), source, built_in=built_in, built_in_table=table)
     return settings, [*notes_on_tests(grading), *notes, *(_describe_changes(before, settings, out) if before else ())]
+
+
+def options_for_policy(file: Path, folder: GradesFolder) -> argparse.Namespace:
+    """Return the options with which `grade` would apply a policy. `return` has no others, so the folder's own stay."""
+    source = folder.settings.policy_file
+    arguments = [argument for of_key in source.options.values() for argument in of_key] if source else []
+    return parse_options(["grade", f"--out={folder.out}", f"--policy={file}", *arguments])
 
 
 def _has_begun_with(folder: FolderSettings, built_in: str) -> bool:

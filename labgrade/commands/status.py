@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import argparse
 import shlex
-from pathlib import Path
 
 from labgrade.base.program import PROGRAM
 from labgrade.base.terminal import show
 from labgrade.commands.folder import for_reading
 from labgrade.results.agenda import make_agenda, section
 from labgrade.results.class_results import ClassResults, read_trials
+from labgrade.results.decision_table import DecisionRow
+from labgrade.results.input_table import list_inputs
 from labgrade.running.progress import counts_in_words
-from labgrade.store.folder_lock import LOCK, are_results_behind, is_locked
+from labgrade.store.folder_lock import are_results_behind, are_results_from, is_locked
 from labgrade.store.graded_class import GradedClass
-from labgrade.store.grades_folder import DECISIONS
+from labgrade.store.grades_folder import DECISIONS, GradesFolder
 from labgrade.store.trial_results import Graded
 from labgrade.worker.run_folder import RunFolder
 from labrpc.harness.wording import shown_path
@@ -27,19 +28,30 @@ def status(options: argparse.Namespace) -> None:
         show(*_describe_progress(trials, is_running))
         if is_running:
             return
-        agenda = make_agenda(ClassResults(course, trials))
-        decisions = [
-            f"line {row.line}, {row.student}: {row.text}"
-            + (f" (ended: {row.ended})" if row.ended else "")
-            + (f" ({row.signature})" if row.signature else "")
-            for row in agenda.decisions
-        ]
+        results = ClassResults(course, trials)
+        agenda = make_agenda(results)
+        inputs = []
+        for row in list_inputs(course.folder):
+            if row.id not in course.decisions.undone:
+                inputs.append(f"{row.id}  {row.date.astimezone():%Y-%m-%d %H:%M}  {row.text}")
+        out = shlex.quote(shown_path(course.out))
         show(
-            *section(f"decisions; to undo one, delete its entry in {shown_path(course.out / DECISIONS)}", decisions),
-            *section("notes", [*agenda.notes, *notes_on_results(course.out)]),
+            *section(f"inputs and uploads; to take one back, run `{PROGRAM} undo {out} ID`", inputs),
+            *section(
+                f"decisions; to undo one, delete its entry in {shown_path(course.out / DECISIONS)}",
+                list(map(_describe_decision, agenda.decisions)),
+            ),
+            *section("notes", [*agenda.notes, *notes_on_results(course.folder)]),
             *section("the upload replaces these grades", agenda.replacements),
             *section("questions", agenda.questions),
         )
+
+
+def _describe_decision(row: DecisionRow) -> str:
+    text = f"line {row.line}, {row.student}: {row.text}"
+    if row.ended:
+        text += f" (ended: {row.ended})"
+    return f"{text} ({row.signature})" if row.signature else text
 
 
 def _describe_progress(trials: GradedClass, is_running: bool) -> list[str]:
@@ -71,13 +83,14 @@ def _current_trial(graded: Graded) -> str:
     return f"{key.test}, trial {key.trial}" if key else ""
 
 
-def notes_on_results(out: Path) -> list[str]:
+def notes_on_results(folder: GradesFolder) -> list[str]:
     """Warn if the pages and uploads lack an edit of the decisions, or the inputs of an unfinished command."""
+    out = folder.out
     if are_results_behind(out):
         if is_locked(out):
             return ["the results are not up to date until the running command ends"]
         return ["the results are not up to date, because a command did not finish: rerun it before you upload"]
-    decisions, lock = out / DECISIONS, out / LOCK
-    if decisions.exists() and lock.exists() and decisions.stat().st_mtime > lock.stat().st_mtime:
-        return [f"{DECISIONS} has changed. Before you upload, run `{PROGRAM} return {shlex.quote(shown_path(out))}`"]
+    if not are_results_from(out, folder.digest):
+        command = f"{PROGRAM} return {shlex.quote(shown_path(out))}"
+        return [f"{DECISIONS} or an input has changed. Before you upload, run `{command}`"]
     return []

@@ -15,25 +15,25 @@ import msgspec
 
 from labgrade.base.scratch import keep_only, replace_file
 from labgrade.migration import settings, trials
+from labgrade.migration.assumptions import decide_as_before
+from labgrade.migration.dates import as_downloads, date_of
 from labgrade.migration.lateness import lateness_decision
+from labgrade.migration.offers import as_uploads, save_uploads
 from labgrade.migration.old_folder import DESCRIPTION, WAY_BACK, OldAttempt, OldFolder
 from labgrade.migration.uploads import OldUploads
 from labgrade.migration.versions import OldSubmission
 from labgrade.platforms.gradescope import METADATA
 from labgrade.results.attempts import SESSION
-from labgrade.results.class_results import ClassResults
 from labgrade.results.grades import is_finished
 from labgrade.results.late_work import LateWork
 from labgrade.store.class_lists import ClassLists
 from labgrade.store.course import Course
 from labgrade.store.decisions import Confirm, Decision, Remove, Sender
 from labgrade.store.graded_class import results_folder
-from labgrade.store.grades_folder import BACKUP, LISTS, OFFERED, RESERVED, SETTINGS, GradesFolder
-from labgrade.store.offers import write_offers
+from labgrade.store.grades_folder import BACKUP, LISTS, RESERVED, SETTINGS, GradesFolder, Inputs
 from labgrade.store.outdated_results import Conditions
 from labgrade.students.readings import NameReader
 from labgrade.submissions.export_names import safe_name
-from labgrade.submissions.file_stamps import date_of
 from labgrade.submissions.installed_packages import packages_for
 from labrpc.harness.wording import listed, shown_path
 
@@ -56,13 +56,13 @@ class _Conversion:
 
     def __init__(self, old: OldFolder, new: Path) -> None:
         self._old = old
-        self._folder = folder = GradesFolder(new, settings.convert_settings(old))
+        self._folder = folder = GradesFolder(new, settings.convert_settings(old), Inputs())
         self._decide(settings.explanations(old))
         self._lists = list(settings.class_lists(old))
-        undated = ClassLists(new / LISTS, [])
+        undated = ClassLists(new / LISTS, [], folder.decisions)
         for kept, data in self._lists:
             undated.add(kept, data)
-        self._roster = undated.read(folder.decisions.meanings).roster
+        self._roster = undated.read().roster
         attempts = old.attempts or _attempts_of_first_release(old)
         senders = {file: user for each in attempts.values() for file, user in each[-1].senders}
         self._decide(itertools.starmap(Sender, senders.items()))
@@ -98,8 +98,9 @@ class _Conversion:
                 each.versions[-1] = replace(
                     each.versions[-1], date=max(each.versions[-1].date, list_date + SESSION + 1)
                 )
-            self._folder.versions += each.versions
+            self._folder.all_versions += each.versions
             self._folder.corrections += each.corrections
+        self._folder.all_versions = as_downloads(self._folder.all_versions, self._folder.lists.kept)
 
     def _dates_of_exports(self) -> dict[int, float]:
         """Return a date for each rank of Gradescope's exports. Early releases gave all exports the rank 0."""
@@ -153,15 +154,15 @@ class _Conversion:
         """Withhold each score that has changed, and keep the open questions that today's rules do not ask."""
         course = Course(self._folder)
         uploads = OldUploads(self._old, course, self._names)
-        self._folder.offers = uploads.offers()
+        self._folder.all_uploads = as_uploads(uploads.offers())
         self._decide(uploads.answers())
-        results, without_row = ClassResults(course), uploads.without_row()
+        results, without_row = decide_as_before(self._folder, REASON), uploads.without_row()
         about_class = list(settings.objections_to_class(self._old, course.grading))
         changes: dict[tuple[str, str], dict[str, Any]] = {}  # by name and content
         for name, each in self._submissions.items():
             objections = [*about_class, *each.objections()]
             for entry in results.entries.get(each.name, ()):
-                if entry.is_uploaded and entry.key in without_row:
+                if entry.has_row and entry.key in without_row:
                     objections.append(f"an earlier version of the lab has held back its row: {entry.describe()}")
             before, now = self._old.grades.get(name), results.grades.get(each.name)
             is_final = before and before.is_final and (before.digest == each.last.digest or each.last.release == "1.0")
@@ -169,15 +170,14 @@ class _Conversion:
             fields = {"objection": "; ".join(objections), "former_score": before.score if before and differs else None}
             current = course.everybody[each.name]
             changes |= {(each.name, s.content): fields for s in (current.upload, current.submission)}
-        for kept in self._folder.versions, self._folder.corrections:
+        for kept in self._folder.all_versions, self._folder.corrections:
             kept[:] = [replace(s, **changes.get((s.name, s.content), {})) for s in kept]
 
     def save(self) -> None:
         folder = self._folder
         folder.save()
         replace_file(folder.out / SETTINGS, json.dumps(msgspec.to_builtins(folder.settings), indent=1).encode())
-        if folder.offers:
-            write_offers(folder.out / OFFERED, folder.offers)
+        save_uploads(folder)
         copies = {s.digest for s in (*folder.versions, *folder.corrections) if s.kept_copy}
         keep_only(folder.folder_for_copies(), copies)
 

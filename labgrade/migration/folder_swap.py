@@ -15,6 +15,7 @@ from pathlib import Path
 from labgrade.base.scratch import replace_file
 from labgrade.migration.conversion import write_inputs
 from labgrade.migration.old_folder import OWN_FILES, has_results
+from labgrade.migration.version_2_0 import PLATFORM_CSV, convert_in_place
 from labgrade.store.folder_lock import LOCK, mark_results_behind
 from labgrade.store.grades_folder import BACKUP, FORMAT, PRIVATE, RESERVED, SETTINGS, read_format
 from labrpc.harness.wording import shown_path
@@ -26,8 +27,11 @@ def convert_folder(out: Path) -> list[str]:
     """Convert a locked folder unless it has today's format, and return notes. Raises GradingError and OSError."""
     converting, converted, installing = out / ".converting", out / ".converted", out / ".installing"
     if not (converted.exists() or installing.exists()):
-        if read_format(out) == FORMAT:
+        number = read_format(out)
+        if number == FORMAT:
             return []
+        if number == 2:
+            return convert_in_place(out)
         _build(out, converting)
         converting.rename(converted)
     if converted.exists():
@@ -67,7 +71,7 @@ def _belongs_in_backup(path: Path) -> bool:
     if path.name in (SETTINGS, LOCK):
         return False
     return (
-        name in (*RESERVED, *OWN_FILES)
+        name in (*RESERVED, *OWN_FILES, *PLATFORM_CSV)
         or has_results(path)
         or (name.startswith("earlier-") and (path / SETTINGS).exists())
     )

@@ -8,11 +8,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
+from labgrade.migration.dates import date_of
 from labgrade.migration.old_folder import DESCRIPTION, OldAttempt
 from labgrade.platforms.common import HandedInFile
 from labgrade.store.grades_folder import GradesFolder
 from labgrade.submissions.export_names import ReadName, plain_name
-from labgrade.submissions.file_stamps import date_of
 from labgrade.submissions.submission import Submission, examine, unexamined, with_chosen
 
 STORED_FACTS = ("solution", "called", "how", "work", "imports", "skipped", "renamed", "notes", "doubts", "reason")

@@ -14,12 +14,13 @@ from typing import Any
 from msgspec import Struct, field
 
 from labgrade.base.errors import GradingError
+from labgrade.migration.offers import Offer
 from labgrade.migration.old_folder import OldFolder
-from labgrade.store.class_lists import TICK
+from labgrade.migration.version_2_0 import PLATFORM_CSV
 from labgrade.store.course import Course
 from labgrade.store.decisions import Decision, Keep, Replace
-from labgrade.store.grades_folder import PLATFORM_CSV, SCORES
-from labgrade.store.offers import Offer
+from labgrade.store.grades_folder import SCORES
+from labgrade.store.places import TICK
 from labgrade.students.roster import Roster
 from labgrade.students.score_column import ScoreColumn, plain_grade
 from labgrade.students.student import Student
@@ -42,7 +43,6 @@ class StudentHistory(Struct):
 
 class Difference(Struct):
     state: str  # "kept", "replaced", "reopened", or the kind of an open question
-    is_repeated: bool = False  # whether the staff has answered for the same two numbers before
 
 
 class UploadHistory(Struct):
@@ -86,7 +86,7 @@ class OldUploads:
         offers = []
         for key, assignment, scores, date, last_date in series:
             for upload, score in enumerate(scores, 1 + last_upload - len(scores)):
-                offers.append(Offer(upload, key, score, "", assignment, last_date if upload == last_upload else date))
+                offers.append(Offer(upload, key, score, assignment, last_date if upload == last_upload else date))
         return sorted(offers, key=lambda offer: offer.upload)
 
     def answers(self) -> Iterator[Decision]:
@@ -95,13 +95,10 @@ class OldUploads:
                 continue
             label = self._students[key].label if key in self._students else ""
             numbers = self._key(key), student.answered_grade, student.answered_score, label
-            difference = self._history.differences.get(key)
             if student.answer == "kept":
                 yield Keep(*numbers)
             elif student.answer == "replaced":
                 yield Replace(*numbers, class_list=self._date)
-            elif difference and difference.is_repeated:  # a later list still has the grade
-                yield Replace(*numbers, class_list=self._earlier_date)
 
     def without_row(self) -> set[str]:
         """Return the keys of the students whose rows waited for an answer."""
@@ -116,7 +113,7 @@ class OldUploads:
         return first_id[0] if first_id else identifiers
 
     def _read_last_upload(self, old: OldFolder) -> None:
-        for name in PLATFORM_CSV.values():
+        for name in PLATFORM_CSV:
             self._by_number |= {row.key: [score] for row, score in self._scores_in(old, name)}
         roster = self._course.roster
         for row, score in self._scores_in(old, SCORES):

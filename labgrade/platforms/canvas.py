@@ -15,7 +15,7 @@ import re
 from collections.abc import Collection, Sequence
 
 from labgrade.base.spelling import letters
-from labgrade.platforms.common import ClassList, ExportName, Gradebook, Platform, Score
+from labgrade.platforms.common import ClassList, ExportName, Platform
 
 # "doejane_LATE_12345_67890_raft.zip" (lib/content_zipper.rb): the name of the student or the group, whether it is late,
 # the user's ID, the attachment's ID, and the student's name for the file. Each upload has a new attachment ID, of at
@@ -31,8 +31,10 @@ TYPED = re.compile(
 # number is the student's own, as in the backup "raft-20261201.py".
 UNIQUE_ENDING = re.compile(r"-([1-9]\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})(?=(\.\w+)*$)")
 ASSIGNMENT_NUMBER = re.compile(r"\s*\(\d+\)$")  # ends the title of an assignment's column: "Raft (4711)"
-COLUMNS = ("Student", "ID", "SIS User ID", "SIS Login ID", "Section")
-STUDENT_COLUMNS = ("LastName", "FirstName", *COLUMNS[:-1], "Integration ID", "Root Account", "Section")
+STUDENT_COLUMNS = (
+    *("LastName", "FirstName", "Student", "ID", "SIS User ID", "SIS Login ID"),
+    *("Integration ID", "Root Account", "Section"),
+)
 
 
 class Canvas(Platform):
@@ -121,23 +123,6 @@ class Canvas(Platform):
 
     def maximum_cells(self, table: ClassList, row: int, column: int) -> list[str]:
         return [*table.points_possible[column : column + 1], *table.cells(row, "max")]
-
-    def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
-        """A table for the Gradebook's "Import" (lib/gradebook_importer.rb).
-
-        Canvas finds a student by `ID`, which the names of anonymous submissions lack. It uses "Points Possible" only
-        if the import creates the assignment.
-        """
-        rows = [[name, id, "", "", "", points] for name, id, points in scores if id.isdigit()]
-        points_possible = ["    Points Possible", "", "", "", "", maximum]
-        advice = (
-            f"the assignment must have {maximum:g} points in Canvas, which does not scale scores. For another maximum, "
-            "pass the gradebook with --roster instead, and for a group assignment --groups as well"
-        )
-        anonymous = len(scores) - len(rows)
-        left_out = f"Canvas cannot import grades of anonymous submissions: enter {anonymous} from grades.csv by hand"
-        table = [points_possible, *rows] if rows else []
-        return Gradebook([*COLUMNS, assignment], table, advice, left_out if anonymous else "")
 
     def advice_on_excused(self, cells: Collection[str]) -> str:
         if "N/A" not in cells:

@@ -32,23 +32,6 @@ class ClassList(Protocol):
     def cells(self, row: int, *kinds: str) -> list[str]: ...
 
 
-class Score(NamedTuple):
-    """A score to upload, with the name and the number from the submission's file name."""
-
-    student: str
-    id: str
-    points: float
-
-
-class Gradebook(NamedTuple):
-    """A table of scores that a platform imports. Without rows, there is nothing to import."""
-
-    header: Sequence[str]
-    rows: Sequence[Sequence[object]]
-    advice: str  # for the person who uploads it
-    left_out: str = ""  # what to do with the scores that it cannot have
-
-
 class Platform:
     """A course platform. The defaults describe files and class lists that people have made; that platform is false."""
 
@@ -128,6 +111,10 @@ class Platform:
         """Read `time_of_attempt` in the platform's own format; None if that is impossible."""
         return None
 
+    def times_of_changes(self, table: ClassList, row: int) -> tuple[datetime | None, datetime | None]:
+        """The times at which a student's attempt and its grade have last changed, as far as the row shows them."""
+        return None, None
+
     def own_deadline(self, table: ClassList, row: int) -> datetime | None:
         """The deadline that the platform has applied to a student; None if the row does not show it."""
         return None
@@ -177,10 +164,6 @@ class Platform:
         `downloaded` is the date of the class list, and `zone` the zone of its times, if the policy names it.
         """
         return cell
-
-    def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
-        """The table to upload if the staff has not passed the platform's own class list."""
-        return Gradebook((), (), "")
 
     def advice_on_excused(self, cells: Collection[str]) -> str:
         """Say how the staff can give a score to students who are excused with these cells."""

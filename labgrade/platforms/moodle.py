@@ -9,7 +9,7 @@ from datetime import UTC, datetime, tzinfo
 from labgrade.base.dates import LAST_ZONE, both_instants
 from labgrade.base.delay import ON_TIME, Delay
 from labgrade.base.spelling import letters
-from labgrade.platforms.common import ClassList, ExportName, Gradebook, Platform, Score, Status
+from labgrade.platforms.common import ClassList, ExportName, Platform, Status
 from labgrade.platforms.moodle_statuses import STATUSES
 from labgrade.platforms.moodle_times import is_written_by_moodle, read_duration, read_time
 
@@ -27,8 +27,6 @@ DATE = re.compile(r"\d{4}|\d[-:./]\d")  # a part of a date or of a time of day, 
 
 # "No" in several languages, in the form of `letters`
 NO = re.compile("no|nein|non|nee|nej|nei|nie|ne|nem|nao|nu|ei|нет|否|いいえ")
-
-COLUMNS = ("Identifier", "Full name", "Grade", "Last modified (grade)")
 
 
 class Moodle(Platform):
@@ -131,6 +129,13 @@ class Moodle(Platform):
     def submitted_at(self, table: ClassList, row: int) -> datetime | None:
         return read_time(self.time_of_attempt(table, row))
 
+    def times_of_changes(self, table: ClassList, row: int) -> tuple[datetime | None, datetime | None]:
+        columns = _columns_with_times(table)
+        if len(columns) != 2:
+            return None, None
+        submitted, graded = (read_time(table.cell(row, column)) for column in columns)
+        return submitted, graded
+
     def own_deadline(self, table: ClassList, row: int) -> datetime | None:
         """An extension ends the status, and takes precedence over the due date."""
         due_dates = [table.cell(row, column) for column in table.own_deadline_columns]
@@ -182,21 +187,8 @@ class Moodle(Platform):
         limit = downloaded
         if time := read_time(cell):
             latest = both_instants(time.replace(tzinfo=zone or LAST_ZONE))[-1]
-            limit = latest if zone else min(latest, downloaded)  # a copy may be much newer than the download
+            limit = latest if zone else min(latest, downloaded)  # the staff may have passed it much later
         return limit.astimezone(UTC).isoformat(timespec="seconds")
-
-    def gradebook(self, scores: Sequence[Score], maximum: float, assignment: str) -> Gradebook:
-        """An offline grading worksheet, for "Upload grading worksheet" (feedback/offline/importgradeslib.php).
-
-        Moodle expects the titles in the language of the person who uploads the file. A dash as the time means that
-        there is no grade yet. Moodle skips a grade above the assignment's maximum.
-        """
-        advice = (
-            f"set your language in Moodle to English first, and the assignment's maximum grade to {maximum:g}. For "
-            "another maximum or a group assignment, pass the grading worksheet with --roster instead: this file would "
-            "have the groups' numbers, which may be other students' numbers"
-        )
-        return Gradebook(COLUMNS, [[f"Participant {id}", name, points, "-"] for name, id, points in scores], advice)
 
     def advice_on_zeros(self, students: Sequence[str]) -> list[str]:
         names = ", ".join(dict.fromkeys(students))

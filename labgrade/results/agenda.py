@@ -96,20 +96,20 @@ def make_agenda(results: ClassResults) -> Agenda:
     course, grades = results.course, results.grades.values()
     replaced = [each for each in results.all_entries if each.state == "replaced"]
     doubts = {name: current.submission.doubts for name, current in course.counting.items()}
-    removed = course.match([course.everybody[name].submission for name in course.removed])
+    everybody = course.match([each.submission for each in course.everybody.values()]) if course.removed else Matches()
     return Agenda(
         questions=[*results.texts(), *_questions_about_grades(results)],
         notes=list_notes(results),
         replacements=[f"{each.label}: {each.grade or 'no grade'} by {each.score:g}" for each in replaced],
         to_contact=[_message_about(g, results) for g in grades if could_not_be_graded(g) and not g.withheld],
-        missing=[] if results.about_class else _missing_submissions(results, removed),
+        missing=[] if results.about_class else _missing_submissions(results, everybody),
         similar=_similar_submissions(results),
         from_partners=_scores_from_partners(results),
         settled={g.name: (*doubts[g.name], *g.choices) for g in grades if not g.reason},
         decisions=list_decisions(results),
         excused=list(dict.fromkeys(student.label for student in results.excused)),
         uncounted=results.uncounted,
-        removed=[f"{name} ({names})" if (names := removed.names(name)) else name for name in sorted(course.removed)],
+        removed=[f"{name} ({names})" if (names := everybody.names(name)) else name for name in sorted(course.removed)],
         out=shlex.quote(shown_path(course.out)),
     )
 
@@ -131,19 +131,22 @@ def _question_about(asked: Sequence[GradebookEntry], results: ClassResults) -> s
         lines = [f"{len(asked)} students have no score yet{reason}. To answer for some, pass only their NAMEs"]
         lines += [f"  {each.label}: {each.describe()} (NAME: {name})" for each, name in zip(asked, names, strict=True)]
     answers = [f"To upload the lab's score: `{PROGRAM} accept {out} {who}`"]
-    if any(each.has_grade_to_keep for each in asked):
+    if not all(each.is_about_upload for each in asked):
         answers.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {who}`")
     lines += reversed(answers) if first.why_by_name else answers  # somebody has decided on these grades
-    if not all(each.grade for each in asked):
+    if any(each.is_about_upload or not each.grade for each in asked):
         lines.append(f"If the class list is not today's, pass a new one: `{PROGRAM} return {out} --roster FILE`")
-    if any(each.grade and results.grades[each.submission].penalty for each in asked):
-        lines.append("The lab's score includes its late penalty: if the platform has one too, students pay twice")
+    if twice := [each.label for each in asked if each.is_below_score and results.grades[each.submission].penalty]:
+        lines.append(
+            f"{listed(twice)} may pay twice: the lab's score includes its late penalty, and the platform may have "
+            "deducted another one. If so, turn off one of the two"
+        )
     return "\n".join(lines)
 
 
 def _name_for_commands(entry: GradebookEntry, results: ClassResults) -> str:
     """The name of a submission stands for all its students."""
-    if entry.student is None or len(results.entries[entry.submission]) == 1:
+    if len(results.entries[entry.submission]) == 1:
         return entry.submission
     return shlex.quote(next(iter(entry.student.ids), entry.student.email or entry.student.name))
 
@@ -154,10 +157,14 @@ def _message_about(g: Grade, results: ClassResults) -> MessageToStudent:
     return MessageToStudent(g.name, g.names or g.student or g.name, emails, text)
 
 
-def _missing_submissions(results: ClassResults, removed: Matches) -> list[MessageToStudent]:
-    """The messages for the students to whom no submission can belong, and who are not excused."""
+def _missing_submissions(results: ClassResults, with_removed: Matches) -> list[MessageToStudent]:
+    """The messages for the students to whom not even a removed submission can belong, and who are not excused."""
     course = results.course
-    listed_already = {*course.matches.in_doubt, *removed.have_own, *(student.who for student in results.excused)}
+    listed_already = {
+        *course.matches.in_doubt,
+        *with_removed.submissions,
+        *(student.who for student in results.excused),
+    }
     text = f"We have not received your {course.grading.syllabus.piece.name}."
     messages = []
     for x in course.roster.students if course.roster else ():

@@ -1,24 +1,25 @@
 """Relate the files of a submission to the attempts that the class lists describe.
 
-A list describes only a student's last attempt, which may be older or newer than the downloaded files. The dates of the
-files and of the lists tell which.
+A list describes only a student's last attempt, which may be older or newer than the downloaded files. The order in
+which the staff has passed them tells which. Nor can files be from an attempt that came after they were passed.
 """
 
 from __future__ import annotations
 
 import functools
 import itertools
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import datetime, tzinfo
 
-from labgrade.base.dates import zone_called
+from labgrade.base.dates import FIRST_ZONE, LAST_ZONE, zone_called
 from labgrade.store.class_lists import Row
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current
+from labgrade.students.roster_dates import in_zone
 from labgrade.students.student import Student
 
-CLOCKS = timedelta(minutes=10)  # by which two clocks in one zone may differ
-ZONES = timedelta(hours=26)  # by which any two clocks may differ
-SESSION = 3600  # s between the downloads of files and of a list that belong together
+CLOCKS = 600  # s by which two clocks in one zone may differ
+DAY = 86_400  # s
+SESSION = 3600  # s between the commands that pass a list and the files that belong to it
 
 
 class Attempts:
@@ -29,9 +30,6 @@ class Attempts:
         self._current = current
         self._is_from_worksheet = current.upload.platform.lists_status
         self._is_draft_accepted = course.is_confirmed(current, "draft")
-        grading = course.grading
-        due_zone = grading.deadline.tzinfo if grading.deadline else None
-        self._zone = zone_called(grading.worksheet_zone) if grading.worksheet_zone else due_zone
         self.rows = course.lists.rows_of(student)  # the newest first
         self.now = next(row for row in self.rows if row.student is student)
         self._timed = [row for row in self.rows if _has_time(row.student)]
@@ -49,9 +47,6 @@ class Attempts:
             if not is_open_draft and (row is self.now or current.is_earlier or not self._describes_earlier_files(row)):
                 candidates.append(row)
         first_seen = current.dates_of(current.timed)[0]
-        if current.is_earlier and not self.now.student.status:  # the staff's own list states no delay that tells a zone
-            since = [row for row in candidates if row.date.timestamp() > first_seen - SESSION]
-            candidates = candidates[max(0, len(since) - 1) :]  # later lists can only have later attempts
         for row in candidates:
             if not self._is_after(row, first_seen):
                 return row
@@ -70,15 +65,13 @@ class Attempts:
         """Whether the student has handed in after the last download of her files."""
         if self.now.student.status not in ("", "submitted") or self._current.upload.receipt:
             return False
-        last_seen = self._current.versions[-1].date
-        if self._is_from_worksheet and self._is_after(self.now, last_seen):
-            return True
-        # A zone may hide a short gap, but not that the files were last seen with a list that has an earlier attempt
-        for row in self._timed:
-            if _is_earlier(row.student, self.now.student):
-                seconds = last_seen - self._date_of(row).timestamp()
-                return seconds <= 0 or (seconds <= SESSION and not self._describes_earlier_files(row))
-        return False
+        return self.now in self._timed and self._is_after(self.now, self._current.versions[-1].date)
+
+    @property
+    def has_no_attempt_for_files(self) -> bool:
+        """Whether the files have changed, although Moodle's worksheet shows no new attempt."""
+        is_submitted = self._is_from_worksheet and self.now.student.status == "submitted"
+        return is_submitted and self.now in self._timed and self._describes_earlier_files(self.now)
 
     @property
     def is_list_older(self) -> bool:
@@ -91,40 +84,60 @@ class Attempts:
             return True
         if current.earlier_dates:
             return seconds > SESSION or self._describes_earlier_files(self.now)
-        return self._is_from_worksheet and seconds > ZONES.total_seconds()
+        return self._is_from_worksheet and seconds > DAY
 
     def _date_of(self, row: Row) -> datetime:
         """The staff edits its own list for many reasons. So a row of such a list is as old as its time's cell."""
         same = itertools.takewhile(lambda x: x.student.time == row.student.time, self.rows[self.rows.index(row) :])
         return row.date if row.student.status else min(each.date for each in same)
 
+    def _first_listed(self, row: Row) -> float:
+        """Return the date of the first list that has a row's attempt."""
+        older = self._timed[self._timed.index(row) :]
+        same = itertools.takewhile(lambda each: not _is_earlier(each.student, row.student), older)
+        return min(each.date for each in same).timestamp()
+
     def _describes_earlier_files(self, row: Row) -> bool:
-        return any(min(_gaps(row, date, self._zone)) <= timedelta() for date in self._current.earlier_dates)
+        """Whether a row's attempt was known when the staff last passed other files, or came before the next ones."""
+        earlier_dates = self._current.earlier_dates
+        if not earlier_dates:
+            return False
+        first_listed = self._first_listed(row)
+        if first_listed <= max(earlier_dates):
+            return True
+        came_before_files = first_listed < self._current.dates_of(self._current.upload)[0]
+        return came_before_files and not self._is_after(row, max(earlier_dates))
 
     def _is_after(self, row: Row, date: float) -> bool:
-        """A short gap may come from a zone. It counts only if it may cost points."""
-        gaps = _gaps(row, date, self._zone)
-        if any(abs(gap) <= CLOCKS for gap in gaps):  # Moodle's files have the times of their uploads
+        """Whether a row's attempt came after the files that the staff has passed on a date."""
+        if self._first_listed(row) <= date:
             return False
-        if not (row.student.delay and row.student.delay.is_late):
-            return min(gaps) > ZONES
-        return max(gaps if self._is_in_zone(row.student) else _gaps(row, date, None)) > CLOCKS
+        if any(_is_earlier(other.student, row.student) and self._has_seen(other, date) for other in self._timed):
+            return True
+        if not (self._is_from_worksheet and row.student.submitted):
+            return False
+        # The row's time lacks its zone. If it is late, a doubt may cost points, so the staff gets a question.
+        is_late = row.student.delay and row.student.delay.is_late
+        zone = self._zone_of(row.student) or (LAST_ZONE if is_late else FIRST_ZONE)
+        return in_zone(row.student.submitted.earliest, zone).timestamp() > date + CLOCKS
 
-    def _is_in_zone(self, late: Student) -> bool:
-        """Whether the policy names the zone of a row's time, or `due` in its own zone gives the row's delay."""
+    def _has_seen(self, row: Row, date: float) -> bool:
+        """Whether a row's attempt was still the last one when the staff passed the files of a date."""
+        seconds_before = date - row.date.timestamp()
+        if seconds_before <= 0:
+            return True
+        is_about_other_files = any(self._first_listed(row) <= each < date for each in self._current.earlier_dates)
+        return seconds_before <= SESSION and not is_about_other_files
+
+    def _zone_of(self, student: Student) -> tzinfo | None:
+        """The policy may name the zone of a row's time, or `due` in its own zone may give the row's delay."""
         grading = self._course.grading
-        if grading.worksheet_zone or not (grading.deadline and late.submitted and late.delay):
-            return bool(grading.worksheet_zone)
-        return late.submitted.delay_after([grading.deadline]).overlaps(late.delay)
-
-
-def _gaps(row: Row, date: float, zone: tzinfo | None) -> list[timedelta]:
-    """The possible times from a file's date to a row's attempt. A zip does not name the zone of its times."""
-    if row.student.submitted is None:
-        return [CLOCKS]  # neither before nor after
-    time, in_zip = row.student.submitted.earliest, datetime.fromtimestamp(date)
-    readings = in_zip, *(each.astimezone(time.tzinfo or zone) for each in (in_zip, in_zip.replace(tzinfo=UTC)))
-    return [time.replace(tzinfo=None) - reading.replace(tzinfo=None) for reading in readings]
+        if grading.worksheet_zone:
+            return zone_called(grading.worksheet_zone)
+        if not (grading.deadline and student.submitted and student.delay and student.delay.is_late):
+            return None
+        gives_delay = student.submitted.delay_after([grading.deadline]).overlaps(student.delay)
+        return grading.deadline.tzinfo if gives_delay else None
 
 
 def topic_of_attempt(student: Student) -> str:

@@ -7,18 +7,21 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 from collections import Counter, defaultdict
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 
 from labgrade.base.questions import Answer, Question, pass_new_list
 from labgrade.results import doubts
 from labgrade.results.attempts import Attempts
-from labgrade.results.grades import Grade, could_not_be_graded, grade, is_of_test_student
-from labgrade.results.late_work import LateWork
+from labgrade.results.grades import Grade, could_not_be_graded, grade
+from labgrade.results.late_work import LateWork, question_about_due
 from labgrade.results.upload_rules import GradebookEntry, UploadRules
 from labgrade.store.course import Course
 from labgrade.store.graded_class import GradedClass
+from labgrade.students.lookup import Lookup
 from labgrade.students.matches import joined_names
 from labgrade.students.score_column import scaled
 from labgrade.students.student import Student
@@ -105,16 +108,34 @@ class ClassResults(Doubts):
         self.lateness = {
             name: self.late_work.lateness(each, self.attempts[name]) for name, each in course.counting.items()
         }
+        self._about_due = question_about_due(self.lateness.values(), course.grading.deadline)
         self.grades = {name: self._grade(name) for name in course.counting}
         self._ask_about_double_scores()
         self.rules = UploadRules(course)
-        self.entries = {name: list(self._entries(name)) for name in self.grades}  # of those with a score
+        self.entries = {name: _together(list(self._entries(name))) for name in self.grades}  # of those with a score
         for name, g in self.grades.items():
             self._conclude(g, self.entries[name])
 
     @property
     def all_entries(self) -> list[GradebookEntry]:
         return [entry for entries in self.entries.values() for entry in entries]
+
+    @property
+    def has_questions(self) -> bool:
+        return bool(self.questions or self.about_class) or any(each.state == "open" for each in self.all_entries)
+
+    @property
+    def with_feedback(self) -> list[str]:
+        """The submissions whose pages students may get."""
+        names = [name for name, g in self.grades.items() if not g.withheld]
+        return [name for name in names if name in self.course.matches.students] if self.course.roster else names
+
+    def entries_called(self, text: str) -> list[GradebookEntry]:
+        """Return the entries of a submission, or only one member's if the text names a member. Raises GradingError."""
+        course = self.course
+        entries = self.entries.get(course.find(text).name, [])
+        called = Lookup(course.roster).called(text) if course.roster and text not in course.everybody else []
+        return [each for each in entries if each.student in called] or entries
 
     def _grade(self, name: str) -> Grade:
         course, current = self.course, self.course.counting[name]
@@ -129,9 +150,13 @@ class ClassResults(Doubts):
             g.student, g.id = g.names, ", ".join(id for x in students for id in x.ids[:1])
         if course.roster and course.column:
             g.max_in_class_list = course.column.maximum((students or course.roster.students)[0])
-        if question := doubts.first_open(
-            course, current, doubts.about_score(course, current, self.trials, g, lateness)
-        ):
+        asked = doubts.about_score(course, current, self.trials, g, lateness)
+        if g.penalty:
+            about_due = [self._about_due] if self._about_due and lateness.has_missed_due else []
+            asked = itertools.chain(
+                asked, about_due, self.late_work.questions_about_penalty(current, self.attempts[name])
+            )
+        if question := doubts.first_open(course, current, asked):
             self._ask(name, question)
         return g
 
@@ -150,13 +175,7 @@ class ClassResults(Doubts):
 
     def _entries(self, name: str) -> Iterator[GradebookEntry]:
         course, current, g = self.course, self.course.counting[name], self.grades[name]
-        if name in self.questions or could_not_be_graded(g):
-            return
-        if not course.column:
-            if g.platform and g.id and not is_of_test_student(g):
-                yield self.rules.judge(
-                    GradebookEntry(name, g.id, g.student or name, g.score), current, (), is_reopened=False
-                )
+        if name in self.questions or could_not_be_graded(g) or not course.column:
             return
         is_reopened = doubts.is_waiting(course, current, self.attempts[name])
         for attempts in self.attempts[name]:
@@ -165,10 +184,8 @@ class ClassResults(Doubts):
                 course.matches.submissions[student.who]
             ):
                 continue
-            entry = GradebookEntry(
-                name, student.key, student.label, scaled(g.score, g.max_score, course.column.maximum(student)), student
-            )
-            yield self.rules.judge(entry, current, attempts.rows, is_reopened=is_reopened)
+            entry = GradebookEntry(name, student, scaled(g.score, g.max_score, course.column.maximum(student)))
+            yield self.rules.judge(entry, attempts.rows, is_reopened=is_reopened)
 
     @functools.cached_property
     def _excused(self) -> set[Student]:
@@ -183,7 +200,7 @@ class ClassResults(Doubts):
         elif g.name in self.questions:
             g.withheld = self.questions[g.name].problem
         elif asked := [each for each in entries if each.state == "open"]:
-            g.withheld = asked[0].describe()
+            g.withheld = f"{asked[0].label}: {asked[0].describe()}" if len(entries) > 1 else asked[0].describe()
         elif not could_not_be_graded(g):
             g.final_score = g.score
         kept = [each for each in entries if each.state == "kept"]
@@ -199,3 +216,10 @@ class ClassResults(Doubts):
                 g.final_score = float(kept[0].grade) * g.max_score / (g.max_in_class_list or g.max_score or 1)
         if g.name not in self.uncounted and not self._excused.isdisjoint(students):
             g.notice = f"{g.notice} The score does not count for a member who is excused.".strip()
+
+
+def _together(entries: list[GradebookEntry]) -> list[GradebookEntry]:
+    """A question about one member's grade withholds the group's score and its page, and so all of its rows."""
+    if not any(each.state == "open" for each in entries):
+        return entries
+    return [replace(each, state="waiting") if each.has_row else each for each in entries]

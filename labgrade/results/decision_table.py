@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping
 from datetime import date
 from typing import NamedTuple
 
 from labgrade.base.delay import describe_hours
 from labgrade.results.class_results import ClassResults
+from labgrade.results.input_table import list_inputs
 from labgrade.store import decisions as kinds
 from labgrade.store.decisions import AboutFiles, AboutGrade, AboutSubmission, Decision
+from labgrade.store.extensions import find_student
 from labgrade.students.matching import NOBODY
 from labrpc.harness.wording import one_line, shown, shown_path, whole_path
 
@@ -23,13 +26,42 @@ class DecisionRow(NamedTuple):
 
 def list_decisions(results: ClassResults) -> list[DecisionRow]:
     rows = []
-    for line, decision in results.course.decisions.with_lines():
-        text = _describe(decision, results)
-        end = _why_ended(decision, results)
+    entries = results.course.decisions.with_lines()
+    last_lines = {_subject_of(decision, results): line for line, decision in entries}
+    inputs = {row.id: row.text for row in list_inputs(results.course.folder)}
+    answers = {entry.answer for entry in results.all_entries}
+    for line, decision in entries:
+        text = _describe(decision, results, inputs)
+        last_line = last_lines[_subject_of(decision, results)]
+        end = f"line {last_line} overrides it" if last_line != line else _why_ended(decision, results, answers)
         day = f"{decision.at:%Y-%m-%d}" if isinstance(decision.at, date) else ""
         signature = ", ".join(filter(None, [one_line(decision.by), day, shown(decision.reason)]))
         rows.append(DecisionRow(_student_of(decision, results), text, signature, line, end))
     return rows
+
+
+def _subject_of(decision: Decision, results: ClassResults) -> object:
+    """Return the same value for the decisions of which only the last one counts."""
+    match decision:
+        case kinds.Late() | kinds.OnTime():
+            return "lateness", decision.submission, decision.files
+        case kinds.Remove() | kinds.Restore():
+            return "removal", decision.submission, decision.files
+        case kinds.Correct():
+            return "files", decision.submission, decision.files
+        case kinds.Assign():
+            return "student", decision.submission, decision.member
+        case AboutGrade():
+            return "grade", decision.student, decision.column
+        case kinds.Extension():
+            return "extension", find_student(decision.student, results.course.lists)[1].who
+        case kinds.Sender():
+            return "sender", decision.file
+        case kinds.Column():
+            return "column", decision.title
+        case kinds.Status():
+            return "status", decision.text
+    return id(decision)
 
 
 def _student_of(decision: Decision, results: ClassResults) -> str:
@@ -37,17 +69,19 @@ def _student_of(decision: Decision, results: ClassResults) -> str:
         course, current = results.course, results.course.everybody.get(decision.submission)
         matches = course.match([current.submission]) if current and current.name in course.removed else course.matches
         return matches.names(decision.submission) or decision.submission
+    if isinstance(decision, kinds.Extension):
+        return one_line(decision.student)
     return one_line(decision.name or decision.student) if isinstance(decision, AboutGrade) else "all"
 
 
-def _describe(decision: Decision, results: ClassResults) -> str:
+def _describe(decision: Decision, results: ClassResults, inputs: Mapping[str, str]) -> str:
     match decision:
         case kinds.Assign(member=""):
             return f"{decision.submission} is from {one_line(decision.student)}"
         case kinds.Assign():
             answer = "is left out" if decision.student == NOBODY else f"is {one_line(decision.student)}"
             return f"the submitter {one_line(decision.member)} {answer}"
-        case kinds.Confirm():
+        case kinds.Confirm() | kinds.ConfirmAll():
             return f"accepted: {one_line(decision.question)}"
         case kinds.Remove():
             return "removed"
@@ -55,7 +89,9 @@ def _describe(decision: Decision, results: ClassResults) -> str:
             return "brought back"
         case kinds.Correct():
             folder = results.course.folder
-            other = next(s for s in (*folder.corrections, *folder.versions) if s.content.startswith(decision.instead))
+            other = next(
+                s for s in (*folder.corrections, *folder.all_versions) if s.content.startswith(decision.instead)
+            )
             return f"the files {decision.instead} count, from {whole_path(shown_path(other.path))}"
         case kinds.Choose():
             return f"{one_line(decision.file)} is graded"
@@ -67,6 +103,10 @@ def _describe(decision: Decision, results: ClassResults) -> str:
             return f"{one_line(decision.grade) or 'no grade'} stays, although the lab's score is {decision.score:g}"
         case kinds.Replace():
             return f"the lab's {decision.score:g} replaces {one_line(decision.grade) or 'no grade'}"
+        case kinds.Extension():
+            return f"an extension until {one_line(decision.until)}"
+        case kinds.Undo():
+            return f"took back {inputs.get(decision.id, one_line(decision.id))}"
         case kinds.Sender():
             return f"{one_line(decision.file)} is from the user {one_line(decision.user)}"
         case kinds.Column():
@@ -76,9 +116,19 @@ def _describe(decision: Decision, results: ClassResults) -> str:
     raise AssertionError(decision)
 
 
-def _why_ended(decision: Decision, results: ClassResults) -> str:
-    if not isinstance(decision, AboutFiles) or decision.submission not in results.course.everybody:
+def _why_ended(decision: Decision, results: ClassResults, answers: Collection[Decision | None]) -> str:
+    """`answers` are the decisions about grades that count."""
+    if isinstance(decision, AboutGrade) and decision not in answers:
+        for entry in results.all_entries:
+            has_arrived = (
+                isinstance(decision, kinds.Replace) and entry.score == decision.score and entry.state == "same"
+            )
+            if entry.key == decision.student and not has_arrived:
+                return f"{entry.describe()} now"
+    if not isinstance(decision, AboutFiles):
         return ""
+    if decision.submission not in results.course.everybody:
+        return "its download was taken back"
     current = results.course.everybody[decision.submission]
     if not any(s.content.startswith(decision.files) for s in (current.upload, current.submission, current.timed)):
         return "the student has other files now"

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from labgrade.base.questions import Answer, Question, grade_new_download, pass_new_list
+from labgrade.base.questions import Answer, Question, grade_new_download, pass_new_list, take_back
 from labgrade.platforms.common import NOT_HANDED_IN
 from labgrade.results.attempts import Attempts, topic_of_attempt
 from labgrade.results.grades import Grade, describe_doubt, is_finished, is_of_test_student, uploaded_names
@@ -16,11 +16,14 @@ from labgrade.store.course import Course
 from labgrade.store.current_files import Current
 from labgrade.store.decisions import DIGITS, Choose, Correct, Late
 from labgrade.store.graded_class import GradedClass
+from labgrade.store.places import download_id
 from labgrade.students.lateness import DECIDE, Lateness
+from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import listed, shown_path, whole_path
 
 ACCEPT = "accept {out} {names}"
 CHOOSE = "regrade {out} {name} --file"
+UNLISTED_FILES = "files without a new attempt"  # a topic
 RUN_TRIALS = Answer("To run them", "grade --out {out}")
 
 
@@ -34,13 +37,21 @@ def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts])
     confirm = Answer("To count the graded files", ACCEPT)
     if objection := (current.correction or current.upload).objection:
         yield Question(objection, (confirm, Answer("To grade others", CHOOSE, "FILE")), "files")
-    if rival := current.rival:
-        digest = rival.content[:DIGITS]
-        graded, other = (whole_path(shown_path(s.path)) for s in (current.upload, rival))
-        problem = f"{other} differs from the graded {graded}, and either one may be the last version, or a repair"
-        if graded == other:
-            problem = f"{other} is an earlier version again: the student has gone back to it, or a repair is lost"
-        yield Question(problem, (confirm, Answer("To grade that version", CHOOSE, digest)), f"version {digest}")
+    if current.rival:
+        yield _about_rival(current, current.rival)
+    elif later := _group_between_equal_exports(course, current):
+        problem = f"the last export has earlier groups again, which differ from those in {_folder_of(later)}"
+        undo = take_back("If it is an old export", download_id(current.upload.date))
+        yield Question(problem, (undo, confirm), f"the group is not that of {download_id(later.date)}")
+    if any(each.has_no_attempt_for_files for each in attempts) and not _is_chosen(course, current):
+        download = download_id(current.dates_of(current.upload)[0])
+        choices = (
+            pass_new_list("If the worksheet is older than the files, pass a new one"),
+            Answer("If the student has handed them in", ACCEPT),
+            Answer("If you have edited them", CHOOSE, download),
+            take_back("If it is an old download", download),
+        )
+        yield Question("the files have changed, but the worksheet shows no new attempt", choices, UNLISTED_FILES)
     yield from _about_status(course, current, attempts)
     for row in (each.now.student for each in attempts if each.has_newer_files):
         answers = [
@@ -52,7 +63,64 @@ def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts])
                 continue
             answers.append(Answer("If you have only corrected the time", "return {out} {late}"))
         problem = "the class list has an attempt that is newer than the files"
-        yield Question(problem, tuple(answers), topic_of_attempt(row), needs_name=True)
+        yield Question(problem, tuple(answers), topic_of_attempt(row))
+
+
+def _about_rival(current: Current, rival: Submission) -> Question:
+    """Many students may have the same question, so it names their downloads, and not their files."""
+    graded = current.upload
+    graded_id, rival_id = download_id(current.dates_of(graded)[0]), download_id(rival.date)
+    topic = f"version {rival.content[:DIGITS]}"
+    if is_edited(current):
+        answers = (
+            Answer("To grade the changed files", CHOOSE, graded.content[:DIGITS]),
+            Answer("To grade the earlier ones", CHOOSE, rival.content[:DIGITS]),
+        )
+        path = whole_path(shown_path(graded.path))
+        return Question(f"{path} has changed, although the student has handed in nothing new", answers)
+    if graded.date > rival.date:  # Gradescope's last export counts
+        problem = f"the export {_folder_of(graded)} has earlier attempts than one before it"
+        choices = (
+            take_back("If it is an old export", download_id(graded.date)),
+            Answer("If the student has gone back to the earlier attempt", ACCEPT),
+            Answer("To grade the later attempt", CHOOSE, rival_id),
+        )
+        return Question(problem, choices, topic)
+    problem = f"{_folder_of(rival)} has earlier files again, after {_folder_of(graded)} had other ones"
+    choices = (
+        Answer("If it is an old download, and the later files count", ACCEPT),
+        take_back("If the download with the later files was a mistake", graded_id),
+        Answer("If the student has gone back to the earlier files", CHOOSE, rival_id),
+    )
+    return Question(problem, choices, topic)
+
+
+def is_edited(current: Current) -> bool:
+    """Whether the last download has other files for an attempt that the folder already had."""
+    rival = current.rival
+    return bool(rival and rival.is_same_attempt(current.upload) and current.versions[-1].content != rival.content)
+
+
+def _folder_of(s: Submission) -> str:
+    return whole_path(shown_path(s.path.parent))
+
+
+def _is_chosen(course: Course, current: Current) -> bool:
+    return course.decisions.latest(current.name, current.upload.content, Correct) is not None
+
+
+def _group_between_equal_exports(course: Course, current: Current) -> Submission | None:
+    """Return a version with other submitters that has come after this submission, and before its last export."""
+    upload = current.upload
+    if not upload.receipt or len(current.versions) == 1:
+        return None
+    students = upload.receipt.students
+    first_seen = min(s.date for s in current.versions if s.receipt == upload.receipt)
+    for student in students:
+        for other in course.versions_on_gradescope[student]:
+            if first_seen < other.date < upload.date and other.receipt and other.receipt.students != students:
+                return other
+    return None
 
 
 def _about_status(course: Course, current: Current, attempts: Sequence[Attempts]) -> Iterator[Question]:
@@ -68,11 +136,11 @@ def _about_status(course: Course, current: Current, attempts: Sequence[Attempts]
         elif earlier := _earlier_files(course, current):
             answers = Answer("To count the earlier files", CHOOSE, earlier), accept, new_list
         problem = f"the status in {platform.title}'s {platform.list_name} is {status!r}"
-        yield Question(problem, answers, status, needs_name=True)
+        yield Question(problem, answers, status)
     if status == "submitted" and current.is_earlier and any(each.was_draft for each in attempts):
         problem = "earlier files count in place of a draft, which the student has submitted since"
         choices = Answer("To grade it", CHOOSE, current.digest), Answer("To stay with the earlier files", ACCEPT)
-        yield Question(problem, choices, "earlier files", needs_name=True)
+        yield Question(problem, choices, "earlier files")
 
 
 def _earlier_files(course: Course, current: Current) -> str:
@@ -123,7 +191,7 @@ def about_score(
     if former is not None and former != g.score:
         answers = (Answer("To count today's score", ACCEPT), *(DECIDE if grading.late_penalty else ()))
         problem = f"an earlier version of the lab gave {former:g} points, and today's rules give {g.score:g}"
-        yield Question(problem, answers, "converted score", needs_name=True)
+        yield Question(problem, answers, "converted score")
 
 
 def _about_choices(course: Course, current: Current, graded_class: GradedClass, g: Grade) -> Iterator[Question]:
@@ -151,4 +219,4 @@ def _about_choices(course: Course, current: Current, graded_class: GradedClass, 
         reason = "a later download has added files to its folder" if is_left_over else "it has lost points"
         problem = ". ".join(doubts) if is_untouched else f"{reason}, and {'. '.join(doubts)}"
         answers = Answer("To confirm this", ACCEPT), Answer("To choose another file", CHOOSE, "FILE")
-        yield Question(problem, answers, f"choice in {s.content[:DIGITS]}", needs_name=is_untouched and bool(g.score))
+        yield Question(problem, answers, f"choice in {s.content[:DIGITS]}")

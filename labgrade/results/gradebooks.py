@@ -1,9 +1,9 @@
-"""CSV files with scores to upload: `scores.csv` for a class list, or else `moodle.csv` and `canvas.csv`.
+"""`scores.csv`, the file with the scores to upload.
 
-A platform imports every cell that it understands, and an empty one clears a grade or a comment. So these files have
+A platform imports every cell that it understands, and an empty one clears a grade or a comment. So this file has
 only the columns that identify students and this assignment's score, and only the rows that change a grade.
 
-`scores.csv` has the encoding, the separator and the titles of the class list. labgrade.platforms describes the others.
+It has the encoding, the separator and the titles of the class list.
 """
 
 from __future__ import annotations

@@ -8,17 +8,19 @@ from __future__ import annotations
 
 import functools
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime
 
 from labgrade.base.dates import write_date
-from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
+from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay, describe_deadline
 from labgrade.base.questions import Answer, Question, grade_new_download, pass_new_list, pass_policy
 from labgrade.results.attempts import Attempts
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current
 from labgrade.store.decisions import NO_EXTENSION, AboutFiles, Late, OnTime
+from labgrade.store.extensions import read_extension
+from labgrade.store.places import download_id
 from labgrade.students.lateness import (
     ANY_DELAY,
     DECIDE,
@@ -35,13 +37,30 @@ from labgrade.students.student import Student
 
 LATE_ANSWER = Answer("To count it as late", "return {out} {late}")
 WITHOUT_TIME = Lateness(ON_TIME)
-"""The lateness of files about whose time nothing is known, such as mailed ones."""
+"""The lateness of files without a time, if the policy has no deadline that they could have missed."""
 
+ACCEPT_FOR_ALL = "accept {out} --lateness"
+NO_TIME = Question(
+    "the policy has a deadline, but nothing shows when these files were handed in",
+    (
+        Answer("For each late one", "return {out} --late {name}=HOURS"),
+        Answer("To count all others as on time", ACCEPT_FOR_ALL),
+    ),
+    is_for_all=True,
+)
+UNSEEN_EXTENSIONS = Question(
+    "the work is late, but Gradescope's export does not show extensions",
+    (
+        Answer("If nobody else has an extension", ACCEPT_FOR_ALL),
+        Answer("To grant one", "extend {out} STUDENT DATE"),
+        pass_new_list("Or pass Gradescope's table of grades, which has each delay"),
+    ),
+    is_for_all=True,
+)
 OLD_LIST = Question(
     "the files are newer than the class list, which tells who was late",
     (pass_new_list("Pass a current one"), Answer("If the list already describes these files", "accept {out} {names}")),
     topic="class list",
-    needs_name=True,
 )
 NO_ROW = Question("no class list shows when the graded files were submitted", DECIDE)
 LATE_BEFORE = Question("earlier files counted as late, and nothing shows the time of these", (LATE_ANSWER, *DECIDE))
@@ -93,13 +112,30 @@ class LateWork:
     def extension(self, current: Current, attempts: Sequence[Attempts]) -> str:
         """Describe the deadlines that only these students have, as a decision stores them."""
         dates = set()
-        for own in map(_own_deadlines, attempts):
+        for own in map(self._own_deadlines, attempts):
             dates |= {*own.extension.dates, *(set(own.dates) - self._usual_deadlines)}
         texts = sorted(map(write_date, dates))
         marks = self._marks(current)
         if any(marks) and not marks[-1]:
             texts.append("no longer LATE")
         return ", ".join(texts) or NO_EXTENSION
+
+    def questions_about_penalty(self, current: Current, attempts: Sequence[Attempts]) -> Iterator[Question]:
+        """Ask before a penalty rests on Gradescope's export, which has no extensions."""
+        receipt = current.timed.receipt
+        if not receipt or self.decision(current, attempts) or receipt.number in self._course.lists.gradescopes_rows:
+            return
+        for each in attempts:
+            lists_extensions = "extension" in each.now.roster.columns.values()
+            if lists_extensions or self._own_deadlines(each).extension:
+                return
+        topic = f"all extensions on Gradescope are known for the download {_first_download(current)}"
+        yield replace(UNSEEN_EXTENSIONS, topic=topic)
+
+    def _own_deadlines(self, attempts: Attempts) -> OwnDeadlines:
+        granted = self._course.extensions.of(attempts.rows)
+        rows = [row.student for row in attempts.rows]
+        return OwnDeadlines.from_rows(rows, read_extension(granted.until) if granted else None)
 
     @functools.cached_property
     def _usual_deadlines(self) -> set[datetime]:
@@ -128,7 +164,12 @@ class LateWork:
             return Lateness(ANY_DELAY, question=EMPTY_CELL)
         if any(self._course.decisions.about(s.name, s.content, Late) for s in current.versions):
             return Lateness(ANY_DELAY, question=LATE_BEFORE)
-        return WITHOUT_TIME
+        if not (self._due and self._grading.late_penalty):
+            return WITHOUT_TIME
+        topic = f"the new files in the download {_first_download(current)} are on time"
+        if self._course.is_confirmed(current, topic):
+            return Lateness(ON_TIME)
+        return Lateness(ANY_DELAY, question=replace(NO_TIME, topic=topic))
 
     def _by_receipt(self, current: Current, attempts: Sequence[Attempts]) -> Lateness | None:
         """A group on Gradescope hands in at one moment, and the latest deadline of its members counts."""
@@ -138,7 +179,7 @@ class LateWork:
         if receipt.time:
             same_files = [x.receipt for x in current.versions if x.receipt and x.content == current.timed.content]
             time = min(x.time.astimezone(UTC) for x in (receipt, *same_files) if x.time)
-            for own in list(map(_own_deadlines, attempts)) or [OwnDeadlines.from_rows([])]:
+            for own in list(map(self._own_deadlines, attempts)) or [OwnDeadlines.from_rows([])]:
                 found.append(by_dates(Submitted(time, time), own, self._due))
         if rows := self._course.lists.gradescopes_rows.get(receipt.number):
             found = [each for each in found if each.delay != ANY_DELAY]
@@ -148,10 +189,11 @@ class LateWork:
         best = min(found, key=lambda each: each.delay.least)
         shortest = functools.reduce(Delay.or_shorter, (each.delay for each in found))
         longest = max((each.delay for each in found), key=lambda delay: delay.least)
-        return replace(best, delay=shortest, other_delay=longest)
+        has_missed_due = next((each.has_missed_due for each in found if each.has_missed_due is not None), None)
+        return replace(best, delay=shortest, other_delay=longest, has_missed_due=has_missed_due)
 
     def _by_row(self, current: Current, attempts: Attempts) -> Lateness | None:
-        row, own = attempts.of_files, _own_deadlines(attempts)
+        row, own = attempts.of_files, self._own_deadlines(attempts)
         last = attempts.now.student
         if row is None:  # an earlier attempt is at most as late as the last one
             return self._of_student(last, own).doubted(NO_ROW) if last.status and last.delay else None
@@ -186,7 +228,7 @@ class LateWork:
         marked = Lateness(UNKNOWN_DELAY, question=_unknown_hours(platform.about_unknown_delay))
         if current.timed.has_punctual_solution:
             return marked.doubted(PUNCTUAL_SOLUTION)
-        for own in map(_own_deadlines, attempts):
+        for own in map(self._own_deadlines, attempts):
             if own.extension or set(own.due.dates) - self._usual_deadlines:
                 return marked.doubted(EXTENDED)
         topic = f"due {self._grading.due}"
@@ -196,16 +238,26 @@ class LateWork:
                 f"{self._grading.due}"
             )
             answers = (
-                Answer(f"If {platform.title} has the same deadline", "accept {out} {names}"),
+                Answer(f"If {platform.title} has the same deadline", ACCEPT_FOR_ALL),
                 grade_new_download(f"Otherwise set it there, and grade a new download {OLD_ZIP}"),
                 pass_policy("To rely on the marks from now on, remove `due`, and pass the policy"),
             )
-            return marked.doubted(Question(problem, answers, topic, needs_name=True))
+            return marked.doubted(Question(problem, answers, topic, is_for_all=True))
         return marked
 
 
-def _own_deadlines(attempts: Attempts) -> OwnDeadlines:
-    return OwnDeadlines.from_rows([row.student for row in attempts.rows])
+def question_about_due(everybody: Collection[Lateness], due: datetime | None) -> Question | None:
+    """Ask if several students have a known time, and none has met `due`. It may be another assignment's."""
+    missed = [each.has_missed_due for each in everybody if each.has_missed_due is not None]
+    if due is None or len(missed) < 2 or not all(missed):
+        return None
+    answers = pass_policy("If it is wrong, correct it, and pass the policy"), Answer("If it is right", ACCEPT_FOR_ALL)
+    problem = f"nobody has handed in by the policy's `due`, {describe_deadline([due])}"
+    return Question(problem, answers, f"the deadline {write_date(due)} is right", is_for_all=True)
+
+
+def _first_download(current: Current) -> str:
+    return download_id(current.dates_of(current.timed)[0])
 
 
 def _unknown_hours(advice: str) -> Question:

@@ -135,7 +135,7 @@ def _on_missing_rows(results: ClassResults, out: str) -> Iterator[str]:
     if reopened:
         yield f"no row for a reopened attempt, until the student hands in again: {listed([x.label for x in reopened])}"
     for each in reopened:
-        if each.last_offer != each.score:
+        if each.last_uploaded != each.score:
             yield (
                 f"{each.label}'s score of {each.score:g} has not been in the upload. Enter it in Moodle's gradebook, "
                 "or put it on the reopened attempt, which automatic attempts would use up: "
@@ -146,7 +146,7 @@ def _on_missing_rows(results: ClassResults, out: str) -> Iterator[str]:
 def _on_skipped_rows(results: ClassResults) -> Iterator[str]:
     """Name the students whose rows the platform's import will skip."""
     roster, column = results.course.roster, results.course.column
-    scores = {each.student: each.score for each in results.all_entries if each.student and each.is_uploaded}
+    scores = {each.student: each.score for each in results.all_entries if each.has_row}
     if not (roster and column and scores):
         return
     platform = roster.platform

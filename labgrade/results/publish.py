@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shutil
 from collections.abc import Iterator
-from dataclasses import replace
 
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import keep_only, update_file
@@ -17,32 +16,45 @@ from labgrade.results.grades import without_secrets
 from labgrade.results.gradescope_results import gradescope_results
 from labgrade.results.pages import feedback_page, write_class_pages
 from labgrade.results.texts import describe_grade
-from labgrade.results.uploads import Upload
+from labgrade.results.upload_steps import UploadSteps
+from labgrade.results.uploads import NextUpload, copy_to_top, ready_upload
 from labgrade.store.folder_lock import mark_results_written
-from labgrade.store.grades_folder import GROUPS, ROSTER
+from labgrade.store.grades_folder import FEEDBACK, GROUPS, RESERVED, ROSTER
 
 
-def publish(results: ClassResults) -> tuple[Agenda, list[str]]:
-    """Return the agenda, and a line for each file to upload. Raises GradingError and OSError."""
+def publish(results: ClassResults, *, writes_upload: bool = False) -> tuple[Agenda, list[str]]:
+    """Return the agenda, and the next steps towards an upload. Raises GradingError and OSError."""
     course, grades = results.course, list(results.grades.values())
-    out = course.out
+    out, folder = course.out, course.folder
     if not grades:
         raise GradingError(f"{out} has no submissions: run `grade` first")
-    for name in course.everybody.keys() - course.counting.keys():
+    for name in {s.name for s in folder.all_versions}.difference(course.counting, RESERVED):
         shutil.rmtree(out / name, ignore_errors=True)
-    upload = Upload(results)
-    upload.write_scores()
-    upload.write_feedback(_write_submissions(results))
+    with_feedback = set(results.with_feedback)
+    keep_only(out / FEEDBACK, [f"{name}.html" for name in with_feedback])
+    for name, page in _write_submissions(results):
+        if name in with_feedback:
+            update_file(out / FEEDBACK / f"{name}.html", page)
     agenda = make_agenda(results)
-    agenda = replace(agenda, notes=[*agenda.notes, *upload.notes])
     write_class_pages(out, grades, course.grading, agenda)
-
     write_grade_tables(out, grades, course.grading)
     for name, roster in {ROSTER: course.roster, GROUPS: course.lists.groups}.items():
         if roster:
             update_file(out / name, roster.data)
-    mark_results_written(out)
-    return agenda, upload.files
+        else:
+            (out / name).unlink(missing_ok=True)
+
+    steps, contents = UploadSteps(results), NextUpload(results)
+    if writes_upload and contents:
+        upload = contents.write()
+        copy_to_top(upload, out)
+        lines = steps.after_writing(upload, contents)
+    else:
+        ready = None if contents else ready_upload(results)
+        copy_to_top(ready, out)
+        lines = steps.without_writing(contents, ready)
+    mark_results_written(out, folder.digest)
+    return agenda, lines
 
 
 def _write_submissions(results: ClassResults) -> Iterator[tuple[str, bytes]]:

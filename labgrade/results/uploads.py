@@ -1,124 +1,51 @@
-"""Write the files that the staff uploads: the scores, and a zip with the feedback pages."""
+"""Write the next upload: the scores and the feedback pages that no earlier upload has."""
 
 from __future__ import annotations
 
+import hashlib
 import zipfile
-from collections.abc import Iterator
 from pathlib import Path
 
 from labgrade.base.dates import zone_called
-from labgrade.base.scratch import keep_only, update_file
-from labgrade.platforms import PLATFORMS
-from labgrade.platforms.common import Platform, Score
+from labgrade.base.scratch import replace_file
 from labgrade.results import gradebooks
 from labgrade.results.class_results import ClassResults
-from labgrade.results.upload_rules import GradebookEntry
-from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, OFFERED, PLATFORM_CSV, SCORES
-from labgrade.store.offers import write_offers
-from labrpc.harness.wording import counted, listed, shown_path
+from labgrade.results.grades import Grade
+from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, SCORES, UPLOADS
+from labgrade.store.uploads import Upload, recording
 
 
-class Upload:
-    """The files of one upload. Its methods raise OSError."""
+class NextUpload:
+    """The contents of an upload, if the staff asked for one now. Its methods raise OSError."""
 
     def __init__(self, results: ClassResults) -> None:
         self._results = results
         self._course = results.course
-        self._out = Path(shown_path(results.course.out))
-        self._rows = [entry for entry in results.all_entries if entry.is_uploaded]
-        self.files: list[str] = []  # each with its contents
-        self.notes: list[str] = []
+        self.rows = [entry for entry in results.all_entries if entry.has_row]
+        self.pages: dict[str, str] = {}  # the names in the zip, by submission
+        self.pages_to_send: list[str] = []  # the submissions whose pages the zip cannot deliver
+        self._choose_pages()
 
-    def write_scores(self) -> None:
-        """The folder records each score before any file has it."""
-        if new := self._results.rules.new_offers(self._rows):
-            self._course.folder.offers += new
-            write_offers(self._out / OFFERED, self._course.folder.offers)
-        self._write_for_class_list()
-        for platform in PLATFORMS:
-            self._write_for_platform(platform)
+    def __bool__(self) -> bool:
+        return bool(self.rows or self.pages)
 
-    def _write_for_class_list(self) -> None:
-        class_list, column, file = self._course.lists.current, self._course.column, self._out / SCORES
-        if not (class_list and column):
-            return
-        cells = {}
-        for entry in sorted(self._rows, key=lambda entry: entry.student.row if entry.student else 0):
-            g = self._results.grades[entry.submission]
-            if entry.student:
-                cells[entry.student] = column.cell(entry.student, g.score, g.max_score)
-        zone = self._course.grading.worksheet_zone
-        gradebooks.write_scores(file, class_list, column, cells, zone_called(zone) if zone else None)
-        if not cells:
-            return
-        g = self._results.grades[self._rows[0].submission]
-        what = f"the scores of {counted(len(cells), 'student')} in {column.title!r}"
-        if not g.max_in_class_list:
-            what += f", out of {g.max_score:g} points (for another maximum, add a column Max points to the class list)"
-        elif g.max_in_class_list != g.max_score:
-            what += f", scaled from {g.max_score:g} to {g.max_in_class_list:g} points"
-        self.files.append(f"{file}: {what}")
-
-    def _write_for_platform(self, platform: Platform) -> None:
-        """Without the platform's own class list, the number in the name of an exported file identifies a student."""
-        grading, file = self._course.grading, self._out / PLATFORM_CSV[platform]
-        grades = {entry.submission: self._results.grades[entry.submission] for entry in self._by_number(platform)}
-        scores = [
-            Score(grades[x.submission].student, grades[x.submission].id, x.score) for x in self._by_number(platform)
-        ]
-        maximum = next((g.max_in_class_list or g.max_score for g in grades.values()), 0)
-        assignment = grading.assignment or f"{grading.syllabus.title} {grading.parts}".strip()
-        table = platform.gradebook(list(dict.fromkeys(scores)), maximum, assignment)
-        if table.rows:
-            gradebooks.write_csv(file, table.header, table.rows)
-            self.files.append(f"{file}: {table.advice}")
-        else:
-            file.unlink(missing_ok=True)
-        self.notes += filter(None, [table.left_out])
-        self.notes += platform.advice_on_zeros([score.student for score in scores if not score.points])
-
-    def _by_number(self, platform: Platform) -> Iterator[GradebookEntry]:
-        roster, matches = self._course.roster, self._course.matches
-        for entry in () if roster and roster.platform else self._rows:
-            s = self._course.counting[entry.submission].submission
-            # Moodle gives a group's file the group's number, which may also be the number of an unrelated student
-            has_groups_number = platform.numbers_groups and matches.is_named_after_group(s.name)
-            if s.platform is platform and s.id and not (s.assigned or has_groups_number):
-                yield entry
-
-    def write_feedback(self, pages: Iterator[tuple[str, bytes]]) -> None:
-        """Put those of all submissions' pages that students may see into the folder and the zip."""
-        folder, archive, matches = self._out / FEEDBACK, self._out / FEEDBACK_ZIP, self._course.matches
-        final = {name for name, g in self._results.grades.items() if not g.withheld}
-        if self._course.roster:
-            final &= matches.students.keys()
-        waiting = {entry.submission for entry in self._results.all_entries if entry.state == "reopened"}
-        keep_only(folder, [f"{name}.html" for name in final])
-        zipped, by_hand = [], []
-        unfinished = archive.with_name(f"{archive.name}.part")  # a zip with only some of the pages would look complete
-        with zipfile.ZipFile(unfinished, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as whole:
-            for name, page in pages:
-                if name not in final:
-                    continue
-                update_file(folder / f"{name}.html", page)
-                if name in waiting:
-                    continue
-                name_in_zip = self._name_in_zip(name)
-                if name_in_zip and name_in_zip not in whole.NameToInfo:
-                    whole.writestr(name_in_zip, page)
-                    zipped.append(name)
-                else:
-                    by_hand.append(name)
-        unfinished.replace(archive)
-        if not zipped:
-            archive.unlink()
-            return
-        self.files.append(f"{archive}: the feedback pages of {counted(len(zipped), 'submission')}")
-        if by_hand:
-            self.notes.append(f"the zip lacks {listed(by_hand)}: send the pages in {folder} yourself")
-        # A platform gives a page to the whole group only if the group has handed the file in.
-        if names := [name for name in zipped if matches.partners(name) and not matches.is_named_after_group(name)]:
-            self.notes.append(f"partners do not get the pages of {listed(names)} from the zip: send them yourself")
+    def _choose_pages(self) -> None:
+        results = self._results
+        uploaded: dict[str, str] = {}
+        for upload in results.rules.uploads:
+            uploaded |= upload.pages
+        names_in_zip = set()
+        for name in results.with_feedback:
+            entries = results.entries[name]
+            if any(entry.state == "reopened" for entry in entries):
+                continue
+            name_in_zip = self._name_in_zip(name)
+            has_row = any(entry.has_row for entry in entries)
+            if not name_in_zip or name_in_zip in names_in_zip:
+                self.pages_to_send.append(name)
+            elif has_row or uploaded.get(name) != _digest_of_results(results.grades[name]):
+                self.pages[name] = name_in_zip
+            names_in_zip.add(name_in_zip)
 
     def _name_in_zip(self, name: str) -> str:
         """The page's name; "" if the platform would give it to nobody, or to a user whose score it is not."""
@@ -127,3 +54,66 @@ class Upload:
         if s.platform.numbers_uploads and s.id.isdigit() and users and s.id not in users:
             return ""
         return s.platform.feedback_name(s.student, s.id, s.upload)
+
+    def write(self) -> Upload:
+        """Add the upload to the folder, which must have today's feedback pages."""
+        folder, grades = self._course.folder, self._results.grades
+        scores = {entry.key: entry.score for entry in self.rows}
+        pages = {name: _digest_of_results(grades[name]) for name in self.pages}
+        upload = Upload(folder.date, self._results.rules.assignment, scores, pages)
+        with recording(upload, folder.out / UPLOADS) as place:
+            if self.rows:
+                self._write_scores(place / SCORES)
+            if self.pages:
+                with zipfile.ZipFile(place / FEEDBACK_ZIP, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
+                    for name, name_in_zip in self.pages.items():
+                        archive.writestr(name_in_zip, (folder.out / FEEDBACK / f"{name}.html").read_bytes())
+        folder.all_uploads.append(upload)
+        return upload
+
+    def _write_scores(self, file: Path) -> None:
+        class_list, column = self._course.lists.current, self._course.column
+        assert class_list
+        assert column
+        cells = {}
+        for entry in sorted(self.rows, key=lambda entry: entry.student.row):
+            g = self._results.grades[entry.submission]
+            cells[entry.student] = column.cell(entry.student, g.score, g.max_score)
+        zone = self._course.grading.worksheet_zone
+        gradebooks.write_scores(file, class_list, column, cells, zone_called(zone) if zone else None)
+
+
+def _digest_of_results(g: Grade) -> str:
+    """A page is new if its results are. A new release's wording or layout does not count."""
+    results = g.digest, g.score, g.max_score, g.max_in_class_list, g.kept, [(t.test, t.passed) for t in g.tests]
+    return hashlib.sha256(ascii(results).encode()).hexdigest()[:16]
+
+
+def unconfirmed_uploads(results: ClassResults) -> list[Upload]:
+    """Return the uploads that no class list with grades has followed, the oldest first."""
+    rules = results.rules
+    return [upload for upload in rules.uploads if not upload.offer and rules.is_unconfirmed(upload)]
+
+
+def outdated_students(upload: Upload, results: ClassResults) -> list[str]:
+    """Return the keys of an upload's students whose scores no longer count."""
+    scores = {entry.key: entry.score for entry in results.all_entries if entry.state == "uploaded" or entry.has_row}
+    return [key for key, score in upload.scores.items() if scores.get(key, -1) < score]
+
+
+def ready_upload(results: ClassResults) -> Upload | None:
+    """Return the last upload, unless a class list has followed it, or it has results that no longer count."""
+    uploads = unconfirmed_uploads(results)
+    if not uploads or outdated_students(uploads[-1], results):
+        return None
+    pages = {name: _digest_of_results(results.grades[name]) for name in results.with_feedback}
+    return uploads[-1] if uploads[-1].pages.items() <= pages.items() else None
+
+
+def copy_to_top(upload: Upload | None, out: Path) -> None:
+    """Let the files at the top of a grades folder be those of an upload, or remove them."""
+    for name in SCORES, FEEDBACK_ZIP:
+        if upload and (file := out / UPLOADS / upload.name / name).exists():
+            replace_file(out / name, file.read_bytes())
+        else:
+            (out / name).unlink(missing_ok=True)

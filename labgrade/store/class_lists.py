@@ -1,6 +1,7 @@
 """All class lists and lists of groups that commands have passed. The newest one counts, and the others are its past.
 
-A list has the date of its file, so the order of the commands does not matter.
+The newest list is the one that the staff has passed last. There are two exceptions: a list that the folder already has
+keeps its place, and the times in a Moodle worksheet may show that it is older than another one.
 """
 
 from __future__ import annotations
@@ -9,8 +10,8 @@ import contextlib
 import functools
 import hashlib
 import os
-from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
+from dataclasses import dataclass, replace
+from datetime import datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
 
@@ -18,22 +19,26 @@ from labgrade.base.course_files import read_course_file
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.base.spelling import words
+from labgrade.store.decisions import Decisions
+from labgrade.store.places import TICK, id_of
 from labgrade.students.lookup import Lookup
 from labgrade.students.matching import add_groups
-from labgrade.students.meanings import Meanings
 from labgrade.students.roster import MAX_MEGABYTES, Roster
 from labgrade.students.student import Student
-from labgrade.submissions.file_stamps import date_of
 
-TICK = timedelta(microseconds=1)
+ZONES = timedelta(hours=26)  # by which two clocks may differ
 
 
 @dataclass(frozen=True)
 class KeptList:
     path: Path  # from which it came
-    date: datetime  # unique in a folder, so that it identifies the list
+    date: datetime  # its place among the inputs
     digest: str
     is_groups: bool = False
+
+    @property
+    def id(self) -> str:
+        return id_of(self.digest, self.date.timestamp())
 
 
 class DatedList(NamedTuple):
@@ -52,36 +57,34 @@ class Row(NamedTuple):
 class ClassLists:
     """The lists `kept`, whose contents are in `folder`."""
 
-    def __init__(self, folder: Path, kept: list[KeptList]) -> None:
-        self.kept = kept
-        self.has_new = False  # whether this command has added a class list
+    def __init__(self, folder: Path, kept: list[KeptList], decisions: Decisions) -> None:
+        self.kept = kept  # also those that the staff has taken back
+        self.new: list[KeptList] = []  # those that this command has added
         self._folder = folder
+        self._decisions = decisions
         self._unsaved: dict[str, bytes] = {}  # by digest
 
-    def add_file(self, file: Path, meanings: Meanings, *, is_groups: bool = False) -> KeptList:
+    def add_file(self, file: Path, date: datetime, *, is_groups: bool = False) -> KeptList:
         """Add a list, unless it is known. Raises GradingError if it cannot be read."""
-        try:
-            data = read_course_file(file, "a list of students", MAX_MEGABYTES)
-        except OSError as e:
-            raise GradingError(f"{file}: {e.strerror}") from None
-        Roster(data, file.name, meanings)
-        date = datetime.fromtimestamp(date_of([file.resolve()]), UTC)
-        return self.add(KeptList(Path(os.path.abspath(file)), date, hashlib.sha256(data).hexdigest(), is_groups), data)
+        data = read_list(file)
+        roster = Roster(data, file.name, self._decisions.meanings)
+        digest = hashlib.sha256(data).hexdigest()
+        for known in self.newest_first(is_groups=is_groups):
+            if known.digest == digest:
+                return known
+        if roster.platform.lists_status and not is_groups:
+            for other in self.read().lists:
+                if other.roster.platform is roster.platform and _is_older(roster, other.roster):
+                    date = other.date - TICK
+        return self.add(KeptList(Path(os.path.abspath(file)), date, digest, is_groups), data)
 
     def add(self, new: KeptList, data: bytes) -> KeptList:
-        date = new.date
-        versions = [each for each in self.kept if (each.path, each.is_groups) == (new.path, new.is_groups)]
-        if versions:  # a file's present contents came after its earlier ones, whatever its time says
-            last = max(versions, key=lambda each: each.date)
-            if last.digest == new.digest and last.date >= date:
-                return last
-            date = max(date, last.date)
-        while any(each.date == date for each in self.kept):
-            date += TICK
-        self.kept.append(KeptList(new.path, date, new.digest, new.is_groups))
+        while any(each.date == new.date and each.is_groups == new.is_groups for each in self.kept):
+            new = replace(new, date=new.date - TICK)  # the date identifies a list
+        self.kept.append(new)
+        self.new.append(new)
         self._unsaved[new.digest] = data
-        self.has_new |= not new.is_groups
-        return self.kept[-1]
+        return new
 
     def save_contents(self) -> None:
         """Raises OSError."""
@@ -90,14 +93,20 @@ class ClassLists:
             replace_file(self._folder / f"{digest}.csv", data)
 
     def newest_first(self, *, is_groups: bool = False) -> list[KeptList]:
-        return sorted((each for each in self.kept if each.is_groups == is_groups), key=lambda x: x.date, reverse=True)
+        counting = [x for x in self.kept if x.is_groups == is_groups and x.id not in self._decisions.undone]
+        return sorted(counting, key=lambda each: each.date, reverse=True)
 
     def data_of(self, kept: KeptList) -> bytes:
-        """Raises OSError."""
-        return self._unsaved.get(kept.digest) or (self._folder / f"{kept.digest}.csv").read_bytes()
+        """Raises GradingError and OSError."""
+        file = self._folder / f"{kept.digest}.csv"
+        data = self._unsaved.get(kept.digest) or file.read_bytes()
+        if hashlib.sha256(data).hexdigest() != kept.digest:
+            raise GradingError(f"{file} is edited: restore it from {kept.path}, and pass your own copy with --roster")
+        return data
 
-    def read(self, meanings: Meanings) -> ListHistory:
+    def read(self) -> ListHistory:
         """Parse all lists. Raises GradingError."""
+        meanings = self._decisions.meanings
         lists: list[DatedList] = []
         for kept in self.newest_first():
             # The staff may have explained a column since, so that an old list has no students
@@ -116,7 +125,7 @@ class ListHistory:
     def __init__(self, lists: list[DatedList]) -> None:
         self.lists = lists
         self.groups: Roster | None = None
-        gradebooks = [each for k, each in enumerate(lists) if not _is_supplement(each.roster, lists[k + 1 :])] or lists
+        gradebooks = [each for each in lists if not each.roster.is_gradescopes_table] or lists
         self.current = gradebooks[0] if gradebooks else None
         self.roster = self.current.roster if self.current else None
 
@@ -160,11 +169,35 @@ class ListHistory:
         return None
 
 
-def _is_supplement(roster: Roster, older: list[DatedList]) -> bool:
-    """Whether the staff has passed a list only for its dates: Gradescope's table, or a few students' extensions."""
-    has_extensions = not roster.platform and any(student.extension for student in roster.students)
-    is_short = any(2 * len(roster.students) < len(each.roster.students) for each in older)
-    return roster.is_gradescopes_table or (has_extensions and is_short)
+def read_list(file: Path) -> bytes:
+    """Raises GradingError."""
+    try:
+        return read_course_file(file, "a list of students", MAX_MEGABYTES)
+    except OSError as e:
+        raise GradingError(f"{file}: {e.strerror}") from None
+
+
+def _is_older(roster: Roster, other: Roster) -> bool:
+    """Whether the platform's times show that a list was downloaded before another one.
+
+    Each colleague's list has her own time zone. So an earlier time counts only if an equal one shows that the zones
+    agree, or if no zone explains the gap.
+    """
+    has_equal_time = has_earlier_change = has_long_gap = False
+    for student in roster.students:
+        for same in other.index.by_key.get(student.key, ()):
+            submitted, graded = roster.platform.times_of_changes(roster, student.row)
+            other_submitted, other_graded = other.platform.times_of_changes(other, same.row)
+            if not (submitted and other_submitted):
+                continue
+            times = submitted, graded or datetime.min
+            other_times = other_submitted, other_graded or datetime.min
+            if times > other_times:
+                return False
+            has_equal_time |= submitted == other_submitted
+            has_earlier_change |= times < other_times
+            has_long_gap |= other_submitted - submitted > ZONES
+    return has_earlier_change and (has_equal_time or has_long_gap)
 
 
 def _is_one_person(rows: list[Student]) -> bool:

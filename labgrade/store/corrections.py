@@ -15,7 +15,8 @@ from labgrade.platforms.gradescope import METADATA, read_receipts
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current
 from labgrade.store.decisions import DIGITS, Choose, Confirm, Correct
-from labgrade.store.versions import add_versions, examine_version
+from labgrade.store.places import download_id
+from labgrade.store.versions import add_download, examine_version
 from labgrade.submissions.export_names import group_files, names_a_person
 from labgrade.submissions.file_stamps import stamp_of
 from labgrade.submissions.submission import Submission, examine
@@ -50,6 +51,7 @@ def choose_files(course: Course, current: Current, text: str) -> list[str]:
     else:
         kept = [s for s in (*course.folder.corrections, *current.versions) if s.name == current.name]
         named = [s for s in kept if path in s.paths or text == s.content[:DIGITS]]
+        named = named or [s for s in current.versions if text == download_id(s.date)]
         if not named:
             candidates = [graded.renamed.get(name, name) for work in graded.work.values() for name in work.candidates]
             choose = f": choose one of {listed(candidates)}" if candidates else ""
@@ -57,7 +59,7 @@ def choose_files(course: Course, current: Current, text: str) -> list[str]:
                 f"--file {one_line(path.name)}: there is no such file, and {current.name} has no such candidate{choose}"
             )
         other = named[-1]
-    add_correction(course, current, other)
+    _add_correction(course, current, other)
     _choose_candidates(course, replace(other, name=current.name), str(path))
     return []
 
@@ -74,7 +76,7 @@ def notes_on_edits(course: Course, current: Current) -> list[str]:
     return [f"{path} has changed, and the kept copy runs. For the new files: `{PROGRAM} {command}`"]
 
 
-def add_correction(course: Course, current: Current, other: Submission) -> None:
+def _add_correction(course: Course, current: Current, other: Submission) -> None:
     """Decide that other files count in place of a student's upload. Raises GradingError."""
     folder = course.folder
     pieces = course.grading.pieces_of(folder.settings.tests)
@@ -84,9 +86,9 @@ def add_correction(course: Course, current: Current, other: Submission) -> None:
     other = replace(other, name=current.name)
     if other.is_from_platform:  # another attempt, which has its own time
         if not any(each.content == other.content and each.kept_copy for each in current.versions):
-            add_versions(folder, [other])
+            add_download(folder, [other])
             current = course.updated().everybody[current.name]
-    elif other not in folder.corrections:
+    elif not any((s.name, s.path, s.digest) == (other.name, other.path, other.digest) for s in folder.corrections):
         folder.corrections.append(other)
     course.decisions.add(Correct(current.name, current.digest, other.content[:DIGITS]))
     if current.upload.objection and other.content == current.upload.content:

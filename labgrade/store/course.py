@@ -11,9 +11,11 @@ from labgrade.base.errors import GradingError
 from labgrade.base.questions import Question, grade_new_download
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import Status
+from labgrade.platforms.gradescope import SubmitterKey
 from labgrade.store.class_lists import ListHistory
 from labgrade.store.current_files import Current, find_current
 from labgrade.store.decisions import Confirm, Decision, Remove, Restore, Sender
+from labgrade.store.extensions import Extensions
 from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.matches import Matches
 from labgrade.students.matching import find, match
@@ -39,7 +41,8 @@ class Course:
         self.out = folder.out
         self.grading = folder.grading
         self.decisions = folder.decisions
-        self.lists = lists or folder.lists.read(folder.decisions.meanings)
+        self.lists = lists or folder.lists.read()
+        self.extensions = Extensions(folder.decisions, self.lists)
         self.roster = self.lists.roster
         self.column = ScoreColumn(self.roster, self.grading.assignment) if self.roster else None
         self.reader = NameReader(self.roster, {each.file: each.user for each in self.decisions.of_kind(Sender)})
@@ -82,6 +85,16 @@ class Course:
         left_out = self.removed.union(self.matches.replaced)
         return {name: current for name, current in self.everybody.items() if name not in left_out}
 
+    @functools.cached_property
+    def versions_on_gradescope(self) -> defaultdict[SubmitterKey, list[Submission]]:
+        """All versions that a student has handed in there, alone or in a group."""
+        versions = defaultdict(list)
+        for current in self.everybody.values():
+            for s in current.versions:
+                for student in s.receipt.students if s.receipt else ():
+                    versions[student].append(s)
+        return versions
+
     def match(self, submissions: Sequence[Submission]) -> Matches:
         return match(submissions, self.roster, self.reader)
 
@@ -92,7 +105,7 @@ class Course:
     def is_confirmed(self, current: Current, topic: str) -> bool:
         """Whether the staff has answered a question about the student's upload with `accept`."""
         confirmed = self.decisions.about(current.name, current.upload.content, Confirm)
-        return any(each.question == topic for each in confirmed)
+        return topic in self.decisions.confirmed_for_all or any(each.question == topic for each in confirmed)
 
     def find(self, text: str) -> Current:
         """Return the submission that a user calls `text`, even a removed one. Raises GradingError."""

@@ -1,12 +1,11 @@
 """Compute which files count for each submission, from all its versions and the staff's decisions.
 
-For example, Monday's download has Ada's files A, Tuesday's has B, and on Wednesday the staff unpacks Monday's zip
-again. B still counts, because a version has the date of the first download that had it. But Ada may have gone back to
-A, and nothing in the files tells. So A is the `rival`, about which the grader asks.
+The versions are in the order in which the staff has passed them. On Canvas, the number of the upload
+(`Submission.upload`) comes first.
 
-The staff may also *repair* a submission, by editing its files inside a download. A later download can undo that, so it
-raises the same question. On Canvas, the number of the upload (`Submission.upload`) orders the versions before their
-dates do. On Gradescope, the last export does.
+For example, Monday's download has Ada's files A, and Tuesday's has B. On Wednesday the staff passes A again. That may
+be Monday's download, or Ada may have gone back to A. So A is the `rival`, about which the grader asks. It also asks if
+two versions of one upload differ, because then somebody has edited a download.
 """
 
 from __future__ import annotations
@@ -131,36 +130,27 @@ def _replaced_upload(
 
 def _last_upload(versions: Sequence[Submission]) -> tuple[Submission, Submission | None]:
     """Return the version that counts, and another one that contradicts this choice."""
-    if len(versions) == 1:
-        return versions[0], None
     last = versions[-1]
+    if len(versions) == 1:
+        return last, None
     if last.receipt:  # a student can activate an earlier attempt again, but the export may also be an old one
         time = last.receipt.time
         later = [each for each in versions if time and each.receipt and (each.receipt.time or time) > time]
-        same = [each for each in versions if each.receipt and each.receipt.number == last.receipt.number]
-        upload, rival = _newest_of(same, is_one_upload=True) if last.receipt.number else (last, None)
+        same = [each for each in versions if each.is_same_attempt(last)]
+        upload, rival = _newest_of(same or [last])
         rival = rival or next((each for each in reversed(later) if each.content != upload.content), None)
         return replace(upload, receipt=last.receipt, date=last.date), rival
     number = max(each.upload for each in versions)
-    return _newest_of([each for each in versions if each.upload == number], is_one_upload=bool(number))
+    return _newest_of([each for each in versions if each.upload == number])
 
 
-def _newest_of(candidates: Sequence[Submission], *, is_one_upload: bool) -> tuple[Submission, Submission | None]:
+def _newest_of(candidates: Sequence[Submission]) -> tuple[Submission, Submission | None]:
     """Return the version whose content has appeared last, and a rival. `candidates` are in the order of their dates."""
-    newest = list(dict.fromkeys(each.content for each in candidates))[-1]
-    copies = [each for each in candidates if each.content == newest]
-    first = candidates.index(copies[0])
-    rivals = [each for each in candidates[first:] if each.content != newest]  # older contents that have come back
-    paths = {each.path for each in copies}
-    overwritten = [each for each in candidates[:first] if each.path in paths]  # so the newest content may be a repair
-    if is_one_upload or overwritten:
-        # Either content of one upload may be a repair. And a repair in an old download may be younger than the
-        # student's next files, because Moodle's files have the times of their uploads. So each content that has
-        # appeared since the overwritten version is a rival, too.
-        start = 0 if is_one_upload else candidates.index(overwritten[0])
-        outdated = {each.content for each in (*candidates[:start], *overwritten)}
-        rivals += [each for each in candidates[start:first] if each.content not in outdated]
-    return max(copies, key=lambda each: (each.date, each.path)), next(iter(rivals), None)
+    by_content = {each.content: each for each in candidates}  # the last copies, in the order of the first ones
+    *older, newest = by_content.values()
+    if candidates[-1] is not newest:
+        return newest, candidates[-1]
+    return newest, next((each for each in older if each.is_same_attempt(newest)), None)
 
 
 def _last_of_each_piece(s: Submission, choices: Sequence[Choose]) -> list[str]:

@@ -9,17 +9,20 @@
     at = 2026-12-08T09:00:00+01:00
     reason = "she mailed the files on Sunday"
 
-Each kind is a class of this module, and its fields are the keys. A later entry overrides an earlier one.
+Each kind is a class of this module, and its fields are the keys. A later entry overrides an earlier one. An
+entry that the staff has written by hand may lack the keys that only the grader knows. It is a `Draft` until a command
+completes it (labgrade.results.drafts).
 """
 
 from __future__ import annotations
 
 import getpass
+import hashlib
 import json
 import os
 import re
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import date, datetime
 from pathlib import Path
 from typing import Annotated, Any, get_args
@@ -30,6 +33,7 @@ from msgspec import Meta
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.students.meanings import NO_MEANINGS, Meanings
+from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import one_line, shown_path
 from labrun.solution.toml_text import parse_toml
 
@@ -37,7 +41,7 @@ DIGITS = 12  # of a digest
 NO_EXTENSION = "none"
 INTRODUCTION = """\
 # The staff's decisions. A later entry overrides an earlier one. You may add a `reason` to an entry, or delete the
-# entry to undo it. Then run `labgrade return` on this folder.
+# entry to undo it. Then run `labgrade return` on this folder. The comments in an entry help git to merge this file.
 """
 ENTRY = re.compile(r"""\s*\[\[\s*["']?decision["']?\s*\]\]""")
 
@@ -113,6 +117,19 @@ class Replace(AboutGrade, frozen=True, tag="replace"):
     class_list: Annotated[datetime, Meta(tz=True)] | None = None  # the date of the list that had this grade
 
 
+class Extension(Decision, frozen=True, tag="extension"):
+    student: str  # an ID, an e-mail address or a name
+    until: str  # a date, in the forms of the policy's `due`
+
+
+class ConfirmAll(Decision, frozen=True, tag="accept all"):
+    question: str  # Question.topic
+
+
+class Undo(Decision, frozen=True, tag="undo"):
+    id: str  # of a download, a class list or an upload
+
+
 class Sender(Decision, frozen=True, tag="sender"):
     file: str  # whose name has several readings
     user: str  # ExportName.sender
@@ -129,8 +146,32 @@ class Status(Decision, frozen=True, tag="status"):
 
 
 AnyDecision = (
-    Assign | Confirm | Remove | Restore | Correct | Choose | OnTime | Late | Keep | Replace | Sender | Column | Status
+    Assign
+    | Confirm
+    | Remove
+    | Restore
+    | Correct
+    | Choose
+    | OnTime
+    | Late
+    | Keep
+    | Replace
+    | Extension
+    | ConfirmAll
+    | Undo
+    | Sender
+    | Column
+    | Status
 )
+KINDS: dict[str, type[Decision]] = {kind.__struct_config__.tag: kind for kind in get_args(AnyDecision)}
+NAME_KEYS = ("submission", "student", "name")  # in a draft, any of these may say whom it is about
+
+
+class Draft(Decision, frozen=True, tag="draft"):
+    """An entry that lacks keys. It has no effect."""
+
+    kind_of_entry: type[Decision]
+    keys: dict[str, Any]
 
 
 class Decisions:
@@ -138,16 +179,21 @@ class Decisions:
 
     def __init__(self, file: Path) -> None:
         self._file = file
+        self.text = self._saved_text = self._read()
+        self._load()
+
+    def _load(self) -> None:
         self._entries: list[Decision] = []
-        self._lines: list[int] = []  # of the entries that the file has
+        self._lines: list[int] = []  # of the entries that the text has
         self._by_submission: defaultdict[str, list[AboutSubmission]] = defaultdict(list)
         self.meanings = NO_MEANINGS
-        self._text = self._read()
+        self.undone: set[str] = set()  # IDs
+        self.confirmed_for_all: set[str] = set()  # topics
         for line, decision in self._parse():
             try:
                 self._note(decision)
             except GradingError as e:
-                raise self._error(line, str(e)) from None
+                raise self.error(line, str(e)) from None
             self._lines.append(line)
 
     def __iter__(self) -> Iterator[Decision]:
@@ -180,42 +226,68 @@ class Decisions:
         """Apply a decision whose author and time are unknown."""
         self._note(decision)
 
+    def complete(self, completed: Mapping[int, Decision]) -> None:
+        """Give the drafts at some lines their missing keys. Call this before `add`."""
+        rows = self.text.split("\n")
+        ends = dict(zip(self._lines, [*self._lines[1:], len(rows) + 1], strict=True))
+        drafts = {line: each for line, each in self.with_lines() if isinstance(each, Draft)}
+        for line in sorted(completed, reverse=True):  # so that the earlier lines keep their numbers
+            keys, written = _keys_of(completed[line]), drafts[line].keys
+            new = {key: value for key, value in keys.items() if written.get(key) != value}
+            replaced = {*new, *(key for key in NAME_KEYS if key not in keys)}
+            own = []
+            for row in rows[line : ends[line] - 1]:
+                is_replaced = row.partition("=")[0].strip(" \t\"'") in replaced
+                own.append(f"# {row}" if is_replaced else row)
+            rows[line : ends[line] - 1] = [*_as_lines(new), *own]
+        self.text = "\n".join(rows)
+        self._load()
+
     def is_edited(self) -> bool:
         """Whether the file has changed since it was read or saved."""
-        return self._read() != self._text
+        return self._read() != self._saved_text
 
     def save(self) -> None:
         """Append the new entries, and keep the staff's text as it is. Raises OSError."""
-        new = self._entries[len(self._lines) :]
-        if not new:
-            return
-        text = self._text.removesuffix("\n") + "\n" if self._text else INTRODUCTION
-        for decision in new:
-            self._lines.append(text.count("\n") + 2)
-            text += f"\n[[decision]]\n{_as_toml(decision)}"
-        replace_file(self._file, text.encode(errors="replace"))
-        self._text = text
+        text, lines = self.text, []
+        for decision in self._entries[len(self._lines) :]:
+            text = text.removesuffix("\n") + "\n" if text else INTRODUCTION
+            lines.append(text.count("\n") + 2)
+            text += f"\n{_as_toml(decision)}"
+        if text != self._saved_text:
+            replace_file(self._file, text.encode(errors="replace"))
+        self.text = self._saved_text = text
+        self._lines += lines
 
-    def check(self, contents: Mapping[str, Collection[str]]) -> None:
-        """Raise GradingError for an entry that names unknown files. `contents` has the digests of each submission."""
-        known = {content[:DIGITS] for of_submission in contents.values() for content in of_submission}
-        for line, each in zip(self._lines, self._entries, strict=False):
-            if isinstance(each, AboutSubmission) and not contents.get(each.submission):
-                raise self._error(line, f"there is no submission {one_line(each.submission)}")
-            if isinstance(each, AboutFiles):
-                own = [content[:DIGITS] for content in contents[each.submission]]
-                if each.files not in own:
-                    raise self._error(line, f"{each.submission} has no files {each.files}; its latest are {own[-1]}")
+    def check(self, versions: Iterable[Submission]) -> None:
+        """Raise GradingError for an entry that names an unknown submission, or unknown files."""
+        digests = defaultdict(list)
+        for s in versions:
+            digests[s.name].append(s.content[:DIGITS])
+        known = set().union(*digests.values())
+        for line, each in self.with_lines():
+            if isinstance(each, AboutSubmission) and each.submission not in digests:
+                raise self.error(line, f"there is no submission {one_line(each.submission)}")
+            if isinstance(each, AboutFiles) and each.files not in digests[each.submission]:
+                raise self.error(line, f"{each.submission} has no files {each.files}; remove the key `files`")
             if isinstance(each, Correct) and each.instead not in known:
-                raise self._error(line, f"this folder has no files {each.instead}")
+                raise self.error(line, f"this folder has no files {each.instead}")
+
+    def error(self, line: int, problem: str) -> GradingError:
+        return GradingError(f"{shown_path(self._file)}, line {line}: {problem}. Nothing has changed")
 
     def _note(self, decision: Decision) -> None:
-        if isinstance(decision, AboutSubmission):
-            self._by_submission[decision.submission].append(decision)
-        elif isinstance(decision, Column):
-            self.meanings |= Meanings.parse([f"{decision.title}={decision.meaning}"], [])
-        elif isinstance(decision, Status):
-            self.meanings |= Meanings.parse([], [f"{decision.text}={decision.meaning}"])
+        match decision:
+            case AboutSubmission():
+                self._by_submission[decision.submission].append(decision)
+            case Column():
+                self.meanings |= Meanings.parse([f"{decision.title}={decision.meaning}"], [])
+            case Status():
+                self.meanings |= Meanings.parse([], [f"{decision.text}={decision.meaning}"])
+            case Undo():
+                self.undone.add(decision.id)
+            case ConfirmAll():
+                self.confirmed_for_all.add(decision.question)
         self._entries.append(decision)
 
     def _read(self) -> str:
@@ -224,43 +296,72 @@ class Decisions:
         except FileNotFoundError:
             return ""
         except UnicodeDecodeError as e:
-            raise self._error(e.object[: e.start].count(b"\n") + 1, "save the file as UTF-8") from None
+            raise self.error(e.object[: e.start].count(b"\n") + 1, "save the file as UTF-8") from None
 
     def _parse(self) -> Iterable[tuple[int, Decision]]:
         try:
-            table = parse_toml(self._text)
+            table = parse_toml(self.text)
         except ValueError as e:
             raise GradingError(f"{shown_path(self._file)} is not valid TOML: {e}. Nothing has changed") from None
-        rows = self._text.split("\n")
+        rows = self.text.split("\n")
         lines = [number for number, row in enumerate(rows, 1) if ENTRY.match(row)]
         entries = table.pop("decision", [])
         if table or not isinstance(entries, list) or len(entries) != len(lines):
             key = next(iter(table), "decision")
             strays = (number for number, row in enumerate(rows, 1) if row.lstrip('[ "').startswith(key))
-            raise self._error(next(strays, 1), "begin each entry with the line [[decision]]")
+            raise self.error(next(strays, 1), "begin each entry with the line [[decision]]")
         for line, entry in zip(lines, entries, strict=True):
             try:
-                yield line, msgspec.convert(entry, AnyDecision)
+                yield line, _read_entry(entry)
             except msgspec.ValidationError as e:
-                kinds = ", ".join(repr(kind.__struct_config__.tag) for kind in get_args(AnyDecision))
-                advice = f"; the kinds are {kinds}" if "$.kind" in str(e) else ""
-                raise self._error(line, f"this entry is not valid: {e}{advice}") from None
-
-    def _error(self, line: int, problem: str) -> GradingError:
-        return GradingError(f"{shown_path(self._file)}, line {line}: {problem}. Nothing has changed")
+                advice = f"; the kinds are {', '.join(map(repr, KINDS))}" if "kind`" in str(e) else ""
+                raise self.error(line, f"this entry is not valid: {e}{advice}") from None
 
 
-def _as_toml(decision: Decision) -> str:
-    """Write the keys of a decision, without those that have their default."""
-    values = {"kind": decision.__struct_config__.tag}
+def _read_entry(entry: dict[str, Any]) -> Decision:
+    """Raises msgspec.ValidationError."""
+    keys = dict(entry)
+    for key in (*NAME_KEYS, "until", "grade"):  # people write IDs, dates and grades without quotation marks
+        if isinstance(keys.get(key), int | float | date):
+            keys[key] = str(keys[key])
+    kind = KINDS.get(str(keys.get("kind")))
+    if kind is Extension and "student" not in keys:
+        keys["student"] = keys.pop("name", None) or keys.pop("submission", None)
+    lacks_files = kind and issubclass(kind, AboutFiles) and "files" not in keys
+    lacks_numbers = kind and issubclass(kind, AboutGrade) and not {"student", "grade", "score"} <= keys.keys()
+    if kind and (lacks_files or lacks_numbers):
+        return Draft(kind, keys)
+    decision: Decision = msgspec.convert(keys, AnyDecision)
+    return decision
+
+
+def _keys_of(decision: Decision) -> dict[str, Any]:
+    """Return the keys of a decision, without those that have their default."""
+    values: dict[str, Any] = {"kind": decision.__struct_config__.tag}
     for field in msgspec.structs.fields(decision):
         if (value := getattr(decision, field.name)) != field.default:
             values[field.name] = value
+    return values
+
+
+def _as_lines(keys: Mapping[str, Any]) -> list[str]:
     lines = []
-    for key, value in values.items():
+    for key, value in keys.items():
         text = value.isoformat() if isinstance(value, date) else json.dumps(value, ensure_ascii=False)
-        lines.append(f"{key} = {text}\n".replace("\x7f", r"\u007f"))  # TOML's only escape that JSON lacks
-    return "".join(lines)
+        lines.append(f"{key} = {text}".replace("\x7f", r"\u007f"))  # TOML's only escape that JSON lacks
+    return lines
+
+
+def _as_toml(decision: Decision) -> str:
+    """Write an entry, with a digest of it as a comment on every third line.
+
+    If two colleagues append entries, git keeps an equal first line, and four equal lines in a row, only once.
+    """
+    lines = ["[[decision]]", *_as_lines(_keys_of(decision))]
+    comment = hashlib.sha256(ascii(lines).encode()).hexdigest()[:4]
+    for number in range(0, len(lines), 3):
+        lines[number] += f"  # {comment}"
+    return "\n".join(lines) + "\n"
 
 
 def _login() -> str:

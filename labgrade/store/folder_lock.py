@@ -1,7 +1,7 @@
 """The lock of a grades folder. A command that changes the folder takes it before it reads anything.
 
-The lock's file also tells whether the pages and uploads are behind: it has a line from a command's first change until
-a command has written all results.
+The lock's file also tells whether the pages are behind. It has a line from a command's first change until a command has
+written all results, and then a digest of the inputs from which they were computed.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 
 LOCK = "lock"
+BEHIND = "A command has changed this folder, and has not written the results yet.\n"
 
 
 @contextlib.contextmanager
@@ -40,12 +41,20 @@ def is_locked(out: Path) -> bool:
 
 def mark_results_behind(out: Path) -> None:
     if not are_results_behind(out):  # writing it again would empty the file for a moment
-        (out / LOCK).write_text("A command has changed this folder, and has not written the results yet.\n")
+        (out / LOCK).write_text(BEHIND)
 
 
-def mark_results_written(out: Path) -> None:
-    (out / LOCK).write_text("")
+def mark_results_written(out: Path, digest: str) -> None:
+    (out / LOCK).write_text(digest)
 
 
 def are_results_behind(out: Path) -> bool:
-    return (out / LOCK).is_file() and (out / LOCK).stat().st_size > 0
+    return _text_of_lock(out) == BEHIND
+
+
+def are_results_from(out: Path, digest: str) -> bool:
+    return _text_of_lock(out) == digest
+
+
+def _text_of_lock(out: Path) -> str:
+    return (out / LOCK).read_text(errors="replace") if (out / LOCK).is_file() else ""

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from labgrade.platforms.common import HandedInFile
-from labgrade.platforms.gradescope import METADATA, Receipt
+from labgrade.platforms.gradescope import Receipt
 from labgrade.store.grades_folder import GradesFolder
-from labgrade.submissions.file_stamps import date_of, stamp_of
+from labgrade.submissions.file_stamps import stamp_of
+from labgrade.submissions.kept_copy import is_intact
 from labgrade.submissions.submission import Submission, examine
 
 
@@ -23,28 +24,33 @@ def examine_version(
     """Return a version without a name, and keep its files. `known` has the same stamp. Raises OSError."""
     paths = [file.path for file in files]
     s = known
-    if s is None or s.who != (files[-1].name.who or paths[-1]):
+    has_other_sender = s is not None and s.who != (files[-1].name.who or paths[-1])
+    if s is None or has_other_sender or (s.kept_copy and not is_intact(s.kept_copy, s.digest)):
         stamp = stamp_of(paths)  # before the files are read, in case they change meanwhile
         s = examine("", files, folder.grading.syllabus.piece, folder.folder_for_copies(), preferred)
-        s = replace(s, stamp=stamp, date=date_of(paths))
-    if receipt:
-        return replace(s, receipt=receipt, date=date_of([s.path.with_name(METADATA)]))
-    return s
+        s = replace(s, stamp=stamp)
+    return replace(s, receipt=receipt, date=folder.date.timestamp(), objection="", former_score=None)
 
 
-def add_versions(folder: GradesFolder, found: Iterable[Submission]) -> None:
-    """Add named versions. One that the folder has at the same path with the same date takes only the new facts."""
-    positions = {(s.name, s.path): position for position, s in enumerate(folder.versions)}  # of the last ones
-    former_scores = {(s.name, s.content): s.former_score for s in folder.versions}
+def add_download(folder: GradesFolder, found: Sequence[Submission]) -> None:
+    """Add the named versions of one command.
+
+    A download without any news may be the last one again, or a copy of it. It does not show that the students still
+    have these files, so its versions keep their earlier dates.
+    """
+    by_date = sorted(folder.versions, key=lambda s: s.date)
+    last_versions = {s.name: s for s in by_date}
+    repeated = {s.name for s in found if s.name in last_versions and _is_same_upload(s, last_versions[s.name])}
+    has_news = len(repeated) < len(found)
     for s in found:
-        s = replace(s, former_score=former_scores.get((s.name, s.content)))
-        position = positions.get((s.name, s.path))
-        if position is None:
-            folder.versions.append(s)
-            continue
-        last = folder.versions[position]
-        if (last.content, last.receipt) == (s.content, s.receipt) and s.date <= last.date:
-            objection = last.objection or s.objection
-            folder.versions[position] = replace(s, date=last.date, objection=objection)
-        else:  # the present contents of a path came after its earlier ones, whatever their times say
-            folder.versions.append(replace(s, date=max(s.date, last.date)))
+        if s.name in repeated:
+            last = last_versions[s.name]
+            date = s.date if has_news else last.date
+            s = replace(s, date=date, objection=last.objection, former_score=last.former_score)
+            if s == last:
+                continue
+        folder.all_versions.append(s)
+
+
+def _is_same_upload(s: Submission, other: Submission) -> bool:
+    return (s.content, s.late, s.upload, s.receipt) == (other.content, other.late, other.upload, other.receipt)

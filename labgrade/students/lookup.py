@@ -94,6 +94,11 @@ class Lookup:
         students = fitting_all(self.clues_about(submitter))
         return students if len({student.who for student in students}) == 1 else []
 
+    def students_in_row(self, row: Student) -> list[Student]:
+        """The rows of the only student who fits a row of another table; none if that is unclear."""
+        known_ids = [id for id in row.ids if self.called(id)]
+        return self.students_for(Submitter(row.name, next(iter([*known_ids, *row.ids]), ""), row.email))
+
     def clues_about(self, submitter: Submitter) -> list[Clue]:
         """The clues in Gradescope's record of a student. A class list need not have all three, or spell them alike.
 

@@ -1,4 +1,4 @@
-"""Learn from the times of files how old they are, and whether they are unchanged, without reading or unpacking them."""
+"""Notice that files are unchanged, without reading or unpacking them. This saves time, and changes no result."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import contextlib
 import hashlib
 import os
 import stat
-import time
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
@@ -21,19 +20,12 @@ def stamp_of(paths: Iterable[Path]) -> str:
     file's last change of status. Another stamp means nothing: the files may only have been copied.
     """
     stamp = hashlib.sha256(f"{RELEASE} {running_python()}".encode())
-    for name, status in _walk(paths):
+    for name, status in walk(paths):
         stamp.update(os.fsencode(f"{name} {status.st_size} {status.st_mtime_ns} {status.st_ctime_ns}\0"))
     return stamp.hexdigest()
 
 
-def date_of(paths: Iterable[Path]) -> float:
-    """The time of the newest file, in seconds since 1970. A time in the future, or a pipe, counts as now."""
-    now = time.time()
-    times = [status.st_mtime for _, status in _walk(paths) if stat.S_ISREG(status.st_mode)]
-    return min(now, max(times, default=now))
-
-
-def _walk(paths: Iterable[Path]) -> Iterator[tuple[str, os.stat_result]]:
+def walk(paths: Iterable[Path]) -> Iterator[tuple[str, os.stat_result]]:
     names = list(map(os.fspath, paths))
     for name in names:  # the list grows meanwhile
         with contextlib.suppress(OSError):  # examining the submission reports it

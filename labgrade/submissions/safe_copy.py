@@ -13,6 +13,7 @@ import shutil
 import stat
 import unicodedata
 from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Protocol
@@ -115,10 +116,7 @@ class SubmissionCopy:
 
     def digest(self) -> str:
         """A hash of all names and contents."""
-        whole = hashlib.sha256()
-        for name, digest in sorted(self.files.items()):
-            whole.update(os.fsencode(name) + b"\0" + digest)
-        return whole.hexdigest()
+        return digest_of_files(self.files)
 
     def digest_of_only_file(self) -> str:
         """A hash of the copy's only file, whatever its name and folder; "" if there are several."""
@@ -252,6 +250,14 @@ def without_python_suffix(name: str) -> str | None:
     """`mine` for mine.py, for MINE.PY, and for mine.py.txt, as mail programs and Windows save it; None for others."""
     found = re.fullmatch(r"(.*)\.py(\.txt)?", name, re.IGNORECASE | re.DOTALL)
     return found[1] if found else None
+
+
+def digest_of_files(files: Mapping[str, bytes]) -> str:
+    """Combine the digests of some files with their paths."""
+    whole = hashlib.sha256()
+    for name, digest in sorted(files.items()):
+        whole.update(os.fsencode(name) + b"\0" + digest)
+    return whole.hexdigest()
 
 
 def is_ignored(name: str) -> bool:

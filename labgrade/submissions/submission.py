@@ -12,7 +12,6 @@ raised: for a full or read-only disk, or for too many open files.
 from __future__ import annotations
 
 import os
-import shutil
 import traceback
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -24,10 +23,11 @@ from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.export_names import group_files, parse_name, plain_name, readings, result_names
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports
+from labgrade.submissions.kept_copy import copy_into, is_intact, keep
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Refused, SubmissionCopy
 from labgrade.submissions.submission_copy import copy_submission
-from labrpc.harness.wording import one_line
+from labrpc.harness.wording import one_line, shown_path, whole_path
 from labrun.labs import DEFAULT_LAB
 from labrun.labs.description import Piece
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
@@ -48,7 +48,7 @@ class Submission:
     files: tuple[Path, ...] = ()  # all files, the newest last, if there are several; otherwise empty
     piece: Piece = field(default=DEFAULT_PIECE, repr=False)  # that the grader looks for in it
     receipt: Receipt | None = None  # its students and its time, if it comes from Gradescope's export
-    date: float = 0.0  # of the download, in seconds since 1970: the time of the newest file, or of Gradescope's export
+    date: float = 0.0  # of the command that has passed the download, in seconds since 1970
     stamp: str = ""  # of its files on the disk (labgrade.submissions.file_stamps)
     has_punctual_solution: bool = False  # whether Canvas has not marked the solution's file as late, but a newer file
     objection: str = ""  # why these files count only if the staff confirms them
@@ -98,6 +98,12 @@ class Submission:
     @property
     def handed_in(self) -> list[HandedInFile]:
         return [HandedInFile(path, self.read_name(path.name)) for path in self.paths]
+
+    def is_same_attempt(self, other: Submission) -> bool:
+        """Whether the platform's numbers show that the student has handed in nothing between two versions."""
+        if self.receipt and other.receipt:
+            return bool(self.receipt.number) and self.receipt.number == other.receipt.number
+        return 0 < self.upload == other.upload
 
     def read_name(self, text: str) -> ExportName:
         """Read a file's name as that of this student's export, or else as a plain name."""
@@ -149,7 +155,7 @@ def examine(
             s = replace(s, doubts=tuple(attempt.notes))
             copy_submission(attempt.files, copy)
             if keep_in:
-                s = replace(s, kept_copy=_keep(scratch, keep_in / copy.digest()))
+                s = replace(s, kept_copy=keep(scratch, keep_in / copy.digest()))
             s = _with_solution(replace(s, imports=foreign_imports(scratch)), copy, chosen=())
             s = replace(s, has_punctual_solution=s.late and not s.reason and not _has_late_work(s, copy))
         except Refused as e:
@@ -201,39 +207,24 @@ def _has_late_work(s: Submission, copy: SubmissionCopy) -> bool:
     return any(origin.is_relative_to(upload) for origin in origins for upload in late_uploads)
 
 
-def _keep(scratch: Path, folder: Path) -> Path:
-    """Store a finished copy, which gets its name only when it is complete. Its digest ignores that name."""
-    (top,) = scratch.iterdir()
-    kept, unfinished = folder / top.name, folder / ".part"
-    if not kept.exists():
-        shutil.rmtree(unfinished, ignore_errors=True)
-        unfinished.mkdir(parents=True)
-        _copy_into(top, unfinished)
-        (unfinished / top.name).rename(kept)
-        unfinished.rmdir()
-    return kept
-
-
-def _copy_into(path: Path, folder: Path) -> None:
-    """Copy a file or a folder so that another user can run it. Unlike `copytree`, raise the disk's own errors."""
-    copy = folder / path.name
-    if path.is_dir():
-        copy.mkdir()
-        for inner in path.iterdir():
-            _copy_into(inner, copy)
-    else:
-        shutil.copyfile(path, copy)
-    copy.chmod(0o755 if path.is_dir() else 0o644)
+def check_kept_copy(s: Submission) -> None:
+    """Raise Refused if somebody has changed or deleted the copy that a grades folder keeps."""
+    if s.kept_copy and not is_intact(s.kept_copy, s.digest):
+        raise Refused(
+            f"the kept copy of {s.name} is edited or missing: {whole_path(shown_path(s.kept_copy))}. To restore it, "
+            "`grade` its download again. To grade a repaired copy, pass it to `regrade --file`"
+        )
 
 
 def take(submission: Submission, destination: Path) -> None:
     """Copy a submission into the empty folder `destination`, to run it there.
 
-    A process that starts there finds the solution with its option and `submission.solution`. Raises Refused if there
-    is no kept copy, and the files have changed since they were examined.
+    A process that starts there finds the solution with its option and `submission.solution`. Raises Refused if the
+    files have changed since they were examined.
     """
     if submission.kept_copy:
-        _copy_into(submission.kept_copy, destination)
+        check_kept_copy(submission)
+        copy_into(submission.kept_copy, destination)
         return
     copy = SubmissionCopy(destination, submission.piece)
     copy_submission(last_attempt(submission.handed_in).files, copy)

@@ -6,7 +6,6 @@ import csv
 import glob
 import html
 import json
-import os
 import re
 import shlex
 import time
@@ -19,13 +18,14 @@ import pytest
 
 from labgrade.__main__ import main
 from labgrade.commands import settings
+from labgrade.store import places
 from support.course.instant_judge import judge_at_once
 
 PROGRAM = "labgrade "
 PASSES = "def Make(*a):\n    return 'RequestVote'\n"
 FAILS = "def Make(*a):\n    return 1\n"
 POLICY = '[tool.labgrade]\nmode = "sim"\ntrials = 1\nlate_penalty = 0.5\n'
-SECONDS_PER_COMMAND = 120  # enough to tell two downloads apart
+SECONDS_PER_COMMAND = 120
 
 
 class SmallCourse:
@@ -38,10 +38,11 @@ class SmallCourse:
         self._capsys = capsys
         self.transcript: list[str] = []
         self.now = int(time.time()) - 86_400  # the course's clock, which each command advances
+        monkeypatch.setattr(places, "now", lambda: self.now)
         self.write("policy.toml", POLICY)
 
-    def write(self, file: str, text: str, hours_ago: int = 0) -> None:
-        """Write a file that is newer than those before the last command. In a zip, the text is raft.py."""
+    def write(self, file: str, text: str) -> None:
+        """Write a file. In a zip, the text is raft.py."""
         path = Path(file)
         path.parent.mkdir(parents=True, exist_ok=True)
         if path.suffix == ".zip":
@@ -49,7 +50,6 @@ class SmallCourse:
                 archive.writestr("raft.py", text)
         else:
             path.write_text(text)
-        os.utime(path, (self.now - 3600 * hours_ago,) * 2)
 
     def run(self, *arguments: str, status: int = 0) -> str:
         """Run a command, and return what it prints."""
@@ -65,10 +65,20 @@ class SmallCourse:
         paths = sorted(str(path) for pattern in files.split() for path in Path().glob(pattern))
         return self.run("grade", *paths, "--out", "out", "--policy", "policy.toml", *options)
 
-    def upload(self, file: str = "scores.csv", key: int = 0, score: int = -1) -> dict[str, str]:
-        """The scores in a file to upload, by the cell in the column `key`."""
-        _, *rows = csv.reader(Path("out", file).read_text().splitlines())
-        return {row[key]: row[score] for row in rows if "Points Possible" not in row[0]}
+    def files_to_import(self, name: str = "scores.csv") -> list[Path]:
+        """Run `return`, and list a file of each upload that it names. The clock and the transcript stay as they are."""
+        printed = self.run("return", "out")
+        self.now -= SECONDS_PER_COMMAND
+        self.transcript.insert(-1, self.transcript.pop())
+        folders = [*re.findall(r"the earlier upload (\S+)", printed), "out"]
+        return [Path(folder, name) for folder in folders if Path(folder, name).exists()]
+
+    def upload(self, key: int = 0, score: int = -1) -> dict[str, str]:
+        """The scores that the staff would import now, by the cell in the column `key`."""
+        scores = {}
+        for file in self.files_to_import():
+            scores |= read_scores(file, key, score)
+        return scores
 
     def follow(self, command: str, status: int = 0) -> str:
         """Run a command that the grader has printed, as a shell would."""
@@ -98,8 +108,19 @@ class SmallCourse:
         return {name: g["score"] for name, g in self.grades().items()}
 
     def feedback_zip(self) -> list[str]:
-        with zipfile.ZipFile("out/feedback.zip") as archive:
-            return sorted(archive.namelist())
+        names = set()
+        for file in self.files_to_import("feedback.zip"):
+            with zipfile.ZipFile(file) as archive:
+                names.update(archive.namelist())
+        return sorted(names)
+
+
+def read_scores(file: str | Path = "out/scores.csv", key: int = 0, score: int = -1) -> dict[str, str]:
+    """The scores in a file to upload, by the cell in the column `key`; none if the file does not exist."""
+    if not Path(file).exists():
+        return {}
+    _, *rows = csv.reader(Path(file).read_text().splitlines())
+    return {row[key]: row[score] for row in rows if "Points Possible" not in row[0]}
 
 
 @pytest.fixture

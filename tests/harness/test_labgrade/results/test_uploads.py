@@ -78,7 +78,10 @@ def test_group_from_canvas_gets_scores_and_pages_with_names_on_one_scale(course:
     names = ("ngchloe_72_9002", "team1_71_9001")  # one for a group; no other number may stand before the user's
     assert course.feedback_zip() == [f"{name}_feedback.html" for name in names]
     words = re.sub(r"<style>.*</style>|<[^>]*>", " ", Path("out/feedback/team_1_71.html").read_text(), flags=re.DOTALL)
-    assert re.search(r"Bos, Ada; Eng, Ben.*late: 12.5 points are lost.*12.5\s+of 25 points.*25 of 25", words, re.DOTALL)
+    expected = (
+        r"Bos, Ada; Eng, Ben.*late: 5 of the lab&#39;s points are lost.*12.5\s+of 25 points.*10 of 10.*12.5 of 25"
+    )
+    assert re.search(expected, words, re.DOTALL)
     assert "team_1_71 (Bos, Ada; Eng, Ben): 12.5 of 25 points" in course.run("explain", "out", "ada")
     assert "<td>Ng, Chloé</td>" in Path("out/index.html").read_text()
 

@@ -201,7 +201,7 @@ def test_anonymous_pages_contain_no_names(tmp_path: Path) -> None:
                 look=[name],
                 tests=[test],
                 names=name,
-                final_score=score,
+                final_score=None if reason else score,
             )
         )
     write_class_pages(tmp_path, grades, Grading(), Agenda())

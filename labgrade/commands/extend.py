@@ -1,0 +1,78 @@
+"""The command `extend`: grant an extension to one student, or to the students in a file."""
+
+from __future__ import annotations
+
+import argparse
+from pathlib import Path
+
+from labgrade.base.dates import write_date
+from labgrade.base.delay import describe_deadline
+from labgrade.base.errors import GradingError
+from labgrade.commands.folder import for_changing, save_and_publish
+from labgrade.store.class_lists import read_list
+from labgrade.store.course import Course
+from labgrade.store.decisions import Extension
+from labgrade.store.extensions import find_student, name_in_decision, read_extension
+from labgrade.students.lookup import Lookup
+from labgrade.students.roster import Roster
+from labgrade.students.roster_dates import in_zone
+from labgrade.students.student import Student
+from labrpc.harness.wording import listed, shown
+
+
+def extend(options: argparse.Namespace) -> None:
+    is_for_one = bool(options.name and options.date)
+    if is_for_one == bool(options.file) or (options.file and options.name):
+        raise GradingError("extend requires either a student and a date, or --file")
+    with for_changing(options.out) as folder:
+        course = Course(folder)
+        if not course.roster:
+            raise GradingError("an extension needs a class list: pass one to `return` with --roster")
+        lookup = Lookup(course.roster)
+        if options.file:
+            dates = _read_file(options.file, course, lookup)
+        else:
+            until = write_date(read_extension(" ".join(options.date)))
+            dates = dict.fromkeys(_students_called(options.name, course, lookup), until)
+        news, due = [], course.grading.deadline
+        for student, until in dates.items():
+            last = course.extensions.of(course.lists.rows_of(student))
+            if not (last and last.until == until):  # the staff may pass a growing file again
+                folder.decisions.add(Extension(name_in_decision(student, lookup), until))
+            deadline = in_zone(read_extension(until), due.tzinfo if due else None)
+            news.append(f"{student.label} has an extension until {describe_deadline([deadline])}")
+        about = {name for student in dates for name in course.matches.submissions[student.who]}
+        save_and_publish(course.updated(), news, about)
+
+
+def _students_called(text: str, course: Course, lookup: Lookup) -> list[Student]:
+    """A student may get an extension before she hands in. The name of a submission stands for all its students."""
+    if not lookup.called(text) and (students := course.matches.students.get(text)):
+        return students
+    date, student = find_student(text, course.lists)
+    if course.lists.current and date != course.lists.current.date:
+        raise GradingError(f"{student.label} is only in an earlier class list, or has a namesake in the newest one")
+    return [student]
+
+
+def _read_file(file: Path, course: Course, lookup: Lookup) -> dict[Student, str]:
+    """Return each student's date. Raises GradingError for a row that has no clear student, or no clear date."""
+    table = Roster(read_list(file), file.name, course.decisions.meanings)
+    dates: dict[Student, str] = {}
+    problems = []
+    for row in table.students:
+        cells = row.extension or row.due
+        if not cells:
+            continue
+        students = lookup.students_in_row(row)
+        if cells.unread:
+            problems.append(f"cannot read {cells.unread[0]}")
+        elif not students:
+            problems.append(f"{row.label_with_row} matches no single student of the class list")
+        elif dates.setdefault(students[0], until := write_date(cells.dates[-1])) != until:
+            problems.append(f"{row.label_with_row} has another date in an earlier row")
+    if problems:
+        raise GradingError(f"{table.file}: {listed(problems, show=shown)}. Correct the file. Nothing has changed")
+    if not dates:
+        raise GradingError(f"{table.file} has no dates in a column named Extension")
+    return dates

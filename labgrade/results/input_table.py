@@ -1,0 +1,40 @@
+"""The inputs and uploads of a grades folder in words, each with the ID by which `undo` takes it back."""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import NamedTuple
+
+from labgrade.store.grades_folder import UPLOADS, GradesFolder
+from labgrade.store.places import download_id
+from labgrade.submissions.submission import Submission
+from labrpc.harness.wording import counted, shown_path, whole_path
+
+
+class InputRow(NamedTuple):
+    date: datetime
+    id: str
+    text: str
+
+
+def list_inputs(folder: GradesFolder) -> list[InputRow]:
+    """Return the rows in the order in which they count, also those that the staff has taken back."""
+    downloads: defaultdict[float, dict[str, Submission]] = defaultdict(dict)
+    for s in folder.all_versions:
+        downloads[s.date][s.name] = s  # a later copy of the download has the present path
+    rows = []
+    for seconds, by_name in downloads.items():
+        place = Path(os.path.commonpath([s.path for s in by_name.values()]))
+        text = f"the download {whole_path(shown_path(place))}, with {counted(len(by_name), 'submission')}"
+        rows.append(InputRow(datetime.fromtimestamp(seconds, UTC), download_id(seconds), text))
+    for kept in folder.lists.kept:
+        text = f"the {'list of groups' if kept.is_groups else 'class list'} {whole_path(shown_path(kept.path))}"
+        rows.append(InputRow(kept.date, kept.id, text))
+    for upload in folder.all_uploads:
+        if not upload.offer:
+            contents = f"{counted(len(upload.scores), 'score')} and {counted(len(upload.pages), 'page')}"
+            rows.append(InputRow(upload.date, upload.id, f"the upload {UPLOADS}/{upload.name}, with {contents}"))
+    return sorted(rows, key=lambda row: row.date)
