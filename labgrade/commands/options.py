@@ -358,7 +358,7 @@ def _add_class_list(add: Callable[..., Any]) -> None:
         "--column",
         **_repeatable("TITLE=MEANING"),
         help="map a column header in the class list to one that the grader knows, as in Tila=Status; see "
-        "docs/returning-grades.md (repeatable; saved for later commands)",
+        "docs/class-lists.md (repeatable; saved for later commands)",
     )
     add(
         "--status",

@@ -14,6 +14,7 @@ from labgrade.base.dates import FIRST_ZONE, LAST_ZONE, zone_called
 from labgrade.store.class_lists import Row
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current
+from labgrade.store.decisions import Confirm
 from labgrade.students.roster_dates import in_zone
 from labgrade.students.student import Student
 
@@ -38,15 +39,19 @@ class Attempts:
     def of_files(self) -> Row | None:
         """The row that describes the graded files. Files that were handed in twice have the first time."""
         current = self._current
+        first_seen = current.dates_of(current.timed)[0]
         if not self._is_from_worksheet:
-            rows = (x for x in self._timed if not self._course.is_confirmed(current, topic_of_attempt(x.student)))
-            return next(rows, None)
+            for row in self._timed:
+                has_same_files = self._course.is_confirmed(current, topic_of_attempt(row.student))
+                is_for_later_files = current.is_earlier and self._is_after(row, first_seen)
+                if not (has_same_files or is_for_later_files):
+                    return row
+            return None
         candidates = []
         for row in self._timed:
             is_open_draft = row.student.status == "draft" and not self._is_draft_accepted
             if not is_open_draft and (row is self.now or current.is_earlier or not self._describes_earlier_files(row)):
                 candidates.append(row)
-        first_seen = current.dates_of(current.timed)[0]
         for row in candidates:
             if not self._is_after(row, first_seen):
                 return row
@@ -65,7 +70,9 @@ class Attempts:
         """Whether the student has handed in after the last download of her files."""
         if self.now.student.status not in ("", "submitted") or self._current.upload.receipt:
             return False
-        return self.now in self._timed and self._is_after(self.now, self._current.versions[-1].date)
+        may_cost_points = self.now.student.delay and self.now.student.delay.is_late  # then a doubt is enough to ask
+        zone = LAST_ZONE if may_cost_points else FIRST_ZONE
+        return self.now in self._timed and self._is_after(self.now, self._current.versions[-1].date, zone)
 
     @property
     def has_no_attempt_for_files(self) -> bool:
@@ -78,7 +85,7 @@ class Attempts:
         """Whether the student may have handed in the files after the download of the class list."""
         current = self._current
         seconds = current.dates_of(current.upload)[0] - self._date_of(self.now).timestamp()
-        if seconds <= 0 or current.is_earlier:
+        if seconds <= 0 or current.is_earlier or current.is_chosen:
             return False
         if self.now not in self._timed:
             return True
@@ -105,26 +112,32 @@ class Attempts:
         first_listed = self._first_listed(row)
         if first_listed <= max(earlier_dates):
             return True
+        for s in self._current.versions:
+            confirmed = self._course.decisions.about(s.name, s.content, Confirm) if s.date in earlier_dates else []
+            if any(each.question == topic_of_attempt(row.student) for each in confirmed):
+                return True
         came_before_files = first_listed < self._current.dates_of(self._current.upload)[0]
         return came_before_files and not self._is_after(row, max(earlier_dates))
 
-    def _is_after(self, row: Row, date: float) -> bool:
-        """Whether a row's attempt came after the files that the staff has passed on a date."""
-        if self._first_listed(row) <= date:
+    def _is_after(self, row: Row, date: float, unknown_zone: tzinfo = FIRST_ZONE) -> bool:
+        """Whether a row's attempt came after the files that the staff has passed on a date.
+
+        Moodle's times lack their zone. In FIRST_ZONE, a time is as early as it can be, so that a yes is certain.
+        """
+        first_listed = self._first_listed(row)
+        if first_listed <= date:
             return False
         if any(_is_earlier(other.student, row.student) and self._has_seen(other, date) for other in self._timed):
             return True
         if not (self._is_from_worksheet and row.student.submitted):
             return False
-        # The row's time lacks its zone. If it is late, a doubt may cost points, so the staff gets a question.
-        is_late = row.student.delay and row.student.delay.is_late
-        zone = self._zone_of(row.student) or (LAST_ZONE if is_late else FIRST_ZONE)
-        return in_zone(row.student.submitted.earliest, zone).timestamp() > date + CLOCKS
+        time = in_zone(row.student.submitted.earliest, self._zone_of(row.student) or unknown_zone)
+        return min(time.timestamp(), first_listed) > date + CLOCKS
 
     def _has_seen(self, row: Row, date: float) -> bool:
         """Whether a row's attempt was still the last one when the staff passed the files of a date."""
         seconds_before = date - row.date.timestamp()
-        if seconds_before <= 0:
+        if seconds_before <= 0 and row.student.status:  # the staff's own list may lack a time that it has not entered
             return True
         is_about_other_files = any(self._first_listed(row) <= each < date for each in self._current.earlier_dates)
         return seconds_before <= SESSION and not is_about_other_files

@@ -13,7 +13,7 @@ from labgrade.results.attempts import Attempts, topic_of_attempt
 from labgrade.results.grades import Grade, describe_doubt, is_finished, is_of_test_student, uploaded_names
 from labgrade.results.hidden_reads import question_about_hidden_reads
 from labgrade.store.course import Course
-from labgrade.store.current_files import Current
+from labgrade.store.current_files import Current, topic_of_rival
 from labgrade.store.decisions import DIGITS, Choose, Correct, Late
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.places import download_id
@@ -70,7 +70,7 @@ def _about_rival(current: Current, rival: Submission) -> Question:
     """Many students may have the same question, so it names their downloads, and not their files."""
     graded = current.upload
     graded_id, rival_id = download_id(current.dates_of(graded)[0]), download_id(rival.date)
-    topic = f"version {rival.content[:DIGITS]}"
+    topic = topic_of_rival(rival)
     if is_edited(current):
         answers = (
             Answer("To grade the changed files", CHOOSE, graded.content[:DIGITS]),
@@ -79,11 +79,11 @@ def _about_rival(current: Current, rival: Submission) -> Question:
         path = whole_path(shown_path(graded.path))
         return Question(f"{path} has changed, although the student has handed in nothing new", answers)
     if graded.date > rival.date:  # Gradescope's last export counts
-        problem = f"the export {_folder_of(graded)} has earlier attempts than one before it"
+        problem = f"the export {_folder_of(graded)} goes back to other attempts than the export before it"
         choices = (
             take_back("If it is an old export", download_id(graded.date)),
-            Answer("If the student has gone back to the earlier attempt", ACCEPT),
-            Answer("To grade the later attempt", CHOOSE, rival_id),
+            Answer("If the student has activated this attempt again", ACCEPT),
+            Answer("To grade the other attempt", CHOOSE, rival_id),
         )
         return Question(problem, choices, topic)
     problem = f"{_folder_of(rival)} has earlier files again, after {_folder_of(graded)} had other ones"

@@ -16,7 +16,6 @@ from labgrade.store.course import Course
 from labgrade.store.decisions import (
     DIGITS,
     NAME_KEYS,
-    AboutFiles,
     AboutGrade,
     Choose,
     Confirm,
@@ -34,11 +33,11 @@ from labrpc.harness.wording import listed
 
 def complete_drafts(folder: GradesFolder) -> None:
     """Raises GradingError with the line of an entry that fits nobody. `folder.save` writes the result."""
-    for kind in AboutFiles, AboutGrade:  # an answer about a grade needs the score that the other decisions give
+    for is_answer in False, True:  # an answer is about the score that the other decisions give
         drafts = {
             line: each
             for line, each in folder.decisions.with_lines()
-            if isinstance(each, Draft) and issubclass(each.kind_of_entry, kind)
+            if isinstance(each, Draft) and issubclass(each.kind_of_entry, AboutGrade | Confirm) == is_answer
         }
         if not drafts:
             continue

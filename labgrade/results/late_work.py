@@ -90,17 +90,10 @@ class LateWork:
 
     def lateness(self, current: Current, attempts: Sequence[Attempts]) -> Lateness:
         """`attempts` are those of the submission's students."""
-        decision = self.decision(current, attempts)
-        if isinstance(decision, OnTime):
-            return Lateness(ON_TIME)
-        stated = self._stated(current, attempts)
-        if not isinstance(decision, Late):
+        stated, decision = self._stated(current, attempts), self.decision(current, attempts)
+        if decision is None:
             return stated
-        if decision.hours:
-            return Lateness(Delay.exactly(max(1, round(decision.hours * HOUR))))
-        if stated.delay == ON_TIME:
-            return Lateness(UNKNOWN_DELAY)
-        return stated if stated.delay.least else Lateness(Delay(1, stated.delay.most))
+        return replace(_as_decided(stated, decision), has_missed_due=stated.has_missed_due)
 
     def decision(self, current: Current, attempts: Sequence[Attempts]) -> AboutFiles | None:
         """The staff's word about the lateness of these files, unless a later extension has ended it."""
@@ -244,6 +237,16 @@ class LateWork:
             )
             return marked.doubted(Question(problem, answers, topic, is_for_all=True))
         return marked
+
+
+def _as_decided(stated: Lateness, decision: AboutFiles) -> Lateness:
+    if not isinstance(decision, Late):
+        return Lateness(ON_TIME)
+    if decision.hours:
+        return Lateness(Delay.exactly(max(1, round(decision.hours * HOUR))))
+    if stated.delay == ON_TIME:
+        return Lateness(UNKNOWN_DELAY)
+    return stated if stated.delay.least else Lateness(Delay(1, stated.delay.most))
 
 
 def question_about_due(everybody: Collection[Lateness], due: datetime | None) -> Question | None:

@@ -146,7 +146,7 @@ def _on_missing_rows(results: ClassResults, out: str) -> Iterator[str]:
 def _on_skipped_rows(results: ClassResults) -> Iterator[str]:
     """Name the students whose rows the platform's import will skip."""
     roster, column = results.course.roster, results.course.column
-    scores = {each.student: each.score for each in results.all_entries if each.has_row}
+    scores = {each.student: each.score for each in results.all_entries if each.has_row or each.state == "uploaded"}
     if not (roster and column and scores):
         return
     platform = roster.platform

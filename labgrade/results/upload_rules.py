@@ -71,9 +71,9 @@ class GradebookEntry:
 
     @property
     def is_below_score(self) -> bool:
-        """Whether the grade is a number below the score, or below the uploaded one."""
+        """Whether the grade is a number between 0 and the score. A 0 usually stands for missing work."""
         try:
-            return float(self.grade) < max(self.score, self.last_uploaded or 0)
+            return 0 < float(self.grade) < self.score
         except ValueError:  # no grade, or a letter
             return False
 
@@ -117,6 +117,12 @@ class UploadRules:
         """Whether the staff has passed no list with grades since an upload."""
         return all(date <= upload.date for date in self._columns)
 
+    def names_her(self, upload: Upload, entry: GradebookEntry) -> bool:
+        """Whether an upload's row is for this student. In its own list, the staff may have corrected an ID since."""
+        roster = self._course.roster
+        is_from_platform = roster is not None and bool(roster.platform)
+        return not upload.offer and (is_from_platform or upload.names.get(entry.key, entry.label) == entry.label)
+
     def judge(self, entry: GradebookEntry, rows: Sequence[Row], *, is_reopened: bool) -> GradebookEntry:
         """Complete an entry. `rows` are the student's in all class lists, the newest first."""
         keys = {row.student.key for row in rows}
@@ -127,7 +133,7 @@ class UploadRules:
         if sent:
             entry = replace(entry, last_uploaded=sent[-1].score, is_unconfirmed=self.is_unconfirmed(sent[-1].upload))
         is_equal = self._is_equal(entry.grade, entry.score)
-        is_sent = entry.is_unconfirmed and entry.last_uploaded == entry.score and not sent[-1].upload.offer
+        is_sent = entry.is_unconfirmed and entry.last_uploaded == entry.score and self.names_her(sent[-1].upload, entry)
 
         if isinstance(answer, Keep) and answer.score == entry.score and (answer.grade == entry.grade or is_reopened):
             return replace(entry, state="kept", grade=answer.grade, answer=answer)

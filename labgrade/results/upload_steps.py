@@ -23,7 +23,7 @@ class UploadSteps:
         self._earlier = unconfirmed_uploads(results)
 
     def after_writing(self, upload: Upload, contents: NextUpload) -> list[str]:
-        lines = [*self._notes_on_pages(contents), *self._about_earlier(self._earlier)]
+        lines = [*self._notes_on_pages(upload, contents), *self._about_earlier(self._earlier)]
         roster = self._course.roster
         if self._earlier and upload.scores and roster and roster.platform:
             lines.append(
@@ -46,6 +46,7 @@ class UploadSteps:
         elif not ready:
             lines.append("there is nothing new to upload")
         if ready:
+            lines += self._notes_on_pages(ready, pending)
             lines.append(f"unless you have done so, upload {self._describe(ready)}")
         return lines
 
@@ -59,17 +60,13 @@ class UploadSteps:
         for upload in uploads:
             folder = self._out / UPLOADS / upload.name
             undo = f"`{PROGRAM} undo {shlex.quote(str(self._out))} {upload.id}`"
-            if keys := outdated_students(upload, self._results):
+            if names := outdated_students(upload, self._results):
                 yield (
-                    f"the earlier upload {folder} has outdated scores of {listed(list(map(self._label, keys)))}. "
+                    f"the earlier upload {folder} has outdated scores of {listed(names)}. "
                     f"If you have not imported it, take it back: {undo}"
                 )
             else:
                 yield f"import the earlier upload {folder} first, unless you have done so. Or take it back: {undo}"
-
-    def _label(self, key: str) -> str:
-        students = self._course.roster.with_key(key) if self._course.roster else []
-        return students[0].label if students else key
 
     def _describe(self, upload: Upload) -> str:
         files = []
@@ -89,10 +86,10 @@ class UploadSteps:
             text += f", scaled from {g.max_score:g} to {g.max_in_class_list:g} points"
         return text
 
-    def _notes_on_pages(self, contents: NextUpload) -> Iterator[str]:
+    def _notes_on_pages(self, upload: Upload, contents: NextUpload) -> Iterator[str]:
         matches = self._course.matches
-        if contents.pages and contents.pages_to_send:
+        if upload.pages and contents.pages_to_send:
             yield f"the zip lacks {listed(contents.pages_to_send)}: send the pages in {self._out / FEEDBACK} yourself"
         # A platform gives a page to the whole group only if the group has handed the file in.
-        if names := [x for x in contents.pages if matches.partners(x) and not matches.is_named_after_group(x)]:
+        if names := [x for x in upload.pages if matches.partners(x) and not matches.is_named_after_group(x)]:
             yield f"partners do not get the pages of {listed(names)} from the zip: send them yourself"

@@ -59,8 +59,9 @@ class NextUpload:
         """Add the upload to the folder, which must have today's feedback pages."""
         folder, grades = self._course.folder, self._results.grades
         scores = {entry.key: entry.score for entry in self.rows}
+        names = {entry.key: entry.label for entry in self.rows}
         pages = {name: _digest_of_results(grades[name]) for name in self.pages}
-        upload = Upload(folder.date, self._results.rules.assignment, scores, pages)
+        upload = Upload(folder.date, self._results.rules.assignment, scores, names, pages)
         with recording(upload, folder.out / UPLOADS) as place:
             if self.rows:
                 self._write_scores(place / SCORES)
@@ -96,9 +97,12 @@ def unconfirmed_uploads(results: ClassResults) -> list[Upload]:
 
 
 def outdated_students(upload: Upload, results: ClassResults) -> list[str]:
-    """Return the keys of an upload's students whose scores no longer count."""
-    scores = {entry.key: entry.score for entry in results.all_entries if entry.state == "uploaded" or entry.has_row}
-    return [key for key, score in upload.scores.items() if scores.get(key, -1) < score]
+    """Return the names of an upload's students whose scores have fallen, or no longer count."""
+    scores = {}
+    for entry in results.all_entries:
+        if (entry.state == "uploaded" or entry.has_row) and results.rules.names_her(upload, entry):
+            scores[entry.key] = entry.score
+    return [upload.names[key] for key, score in upload.scores.items() if key not in scores or scores[key] < score]
 
 
 def ready_upload(results: ClassResults) -> Upload | None:

@@ -14,7 +14,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from labgrade.store.decisions import DIGITS, Assign, Choose, Correct, Decisions
+from labgrade.store.decisions import DIGITS, Assign, Choose, Confirm, Correct, Decisions
 from labgrade.students.readings import NameReader
 from labgrade.submissions.submission import Submission, with_chosen
 
@@ -29,6 +29,7 @@ class Current:
     versions: Sequence[Submission]  # all that downloads have had, the oldest first
     correction: Submission | None = None  # the files that count in place of the upload
     rival: Submission | None = None  # another version that may be the student's last one
+    is_chosen: bool = False  # whether `regrade --file` has named the upload itself, such as an edited one
 
     @property
     def name(self) -> str:
@@ -52,7 +53,7 @@ class Current:
     def earlier_dates(self) -> list[float]:
         """The dates of the downloads that had other files before the upload."""
         first = next(k for k, each in enumerate(self.versions) if each.content == self.upload.content)
-        return [each.date for each in self.versions[:first]]
+        return [each.date for each in self.versions[:first] if each.date < self.versions[first].date]
 
     def may_be_left_over(self, piece: str) -> bool:
         """Whether a download that was unpacked over an earlier one has added a rival of the piece's graded file."""
@@ -96,10 +97,12 @@ def _current_of(
 ) -> Current:
     upload, rival = _last_upload(versions)
     name = upload.name
-    graded, timed, correction = upload, upload, None
+    rival = rival or _attempt_gone_back_to(versions, upload, decisions)
+    graded, timed, correction, is_chosen = upload, upload, None, False
     if decision := decisions.latest(name, upload.content, Correct):
         rival = None
-        if not upload.content.startswith(decision.instead):
+        is_chosen = upload.content.startswith(decision.instead)
+        if not is_chosen:
             own = [each for each in versions if each.content.startswith(decision.instead)]
             correction = own[-1] if own else corrections.get((name, decision.instead))
             timed = _replaced_upload(versions, upload, decision, decisions)
@@ -112,7 +115,22 @@ def _current_of(
             graded = replace(graded, partners=(*graded.partners, (each.member, each.student)), assigned="")
         elif not (each.submitters and any({x.name, x.key}.isdisjoint(each.submitters) for x in submitters)):
             graded = replace(graded, assigned=each.student)
-    return Current(graded, upload, timed, versions, correction, rival)
+    return Current(graded, upload, timed, versions, correction, rival, is_chosen)
+
+
+def _attempt_gone_back_to(
+    versions: Sequence[Submission], upload: Submission, decisions: Decisions
+) -> Submission | None:
+    """Return an attempt on Gradescope that the staff has accepted in place of these files, which have now returned."""
+    for s in reversed(versions):
+        if s.receipt and s.content != upload.content:
+            confirmed = decisions.about(s.name, s.content, Confirm)
+            return s if any(each.question == topic_of_rival(upload) for each in confirmed) else None
+    return None
+
+
+def topic_of_rival(rival: Submission) -> str:
+    return f"version {rival.content[:DIGITS]}"
 
 
 def _replaced_upload(

@@ -20,7 +20,7 @@ class Extensions:
     def __init__(self, decisions: Decisions, lists: ListHistory) -> None:
         self._entries = decisions.of_kind(Extension)
         self._positions: dict[tuple[datetime, Person], int] = {}  # by the date of a list, and its student
-        lines = {each: line for line, each in decisions.with_lines()}
+        lines = {each: line for line, each in decisions.with_lines() if isinstance(each, Extension)}
         for position, each in enumerate(self._entries):
             try:
                 read_extension(each.until)

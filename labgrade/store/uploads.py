@@ -23,6 +23,7 @@ class Upload(msgspec.Struct, frozen=True):
     date: datetime  # only a class list with a later date can show whether the upload has arrived
     column: str  # ScoreColumn.assignment
     scores: dict[str, float]  # on the gradebook's scale, by Student.key
+    names: dict[str, str] = {}  # of these students
     pages: dict[str, str] = {}  # by submission: a digest of the results on its feedback page
     offer: int = 0  # Before 2.1, each command wrote a file to upload, which nobody may have used. This counts them
 

@@ -35,21 +35,24 @@ def examine_version(
 def add_download(folder: GradesFolder, found: Sequence[Submission]) -> None:
     """Add the named versions of one command.
 
-    A download without any news may be the last one again, or a copy of it. It does not show that the students still
-    have these files, so its versions keep their earlier dates.
+    The staff may pass the last download again, such as with a new class list. That does not show that the students
+    still have these files, so the versions keep their earlier dates.
     """
-    by_date = sorted(folder.versions, key=lambda s: s.date)
-    last_versions = {s.name: s for s in by_date}
-    repeated = {s.name for s in found if s.name in last_versions and _is_same_upload(s, last_versions[s.name])}
-    has_news = len(repeated) < len(found)
-    for s in found:
-        if s.name in repeated:
-            last = last_versions[s.name]
-            date = s.date if has_news else last.date
+    last_versions = {s.name: s for s in sorted(folder.versions, key=lambda s: s.date)}
+    repeated = [last if (last := last_versions.get(s.name)) and _is_same_upload(s, last) else None for s in found]
+    pairs = list(zip(found, repeated, strict=True))
+    is_known = all(last and _name_with_folder(last) == _name_with_folder(s) for s, last in pairs)
+    for s, last in pairs:
+        if last:
+            date = last.date if is_known else s.date
             s = replace(s, date=date, objection=last.objection, former_score=last.former_score)
-            if s == last:
-                continue
-        folder.all_versions.append(s)
+        if s != last:
+            folder.all_versions.append(s)
+
+
+def _name_with_folder(s: Submission) -> tuple[str, str]:
+    """These stay the same if the course is moved or cloned."""
+    return s.path.parent.name, s.path.name
 
 
 def _is_same_upload(s: Submission, other: Submission) -> bool:

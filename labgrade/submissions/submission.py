@@ -103,7 +103,11 @@ class Submission:
         """Whether the platform's numbers show that the student has handed in nothing between two versions."""
         if self.receipt and other.receipt:
             return bool(self.receipt.number) and self.receipt.number == other.receipt.number
-        return 0 < self.upload == other.upload
+        return bool(self.upload) and self._uploads == other._uploads
+
+    @property
+    def _uploads(self) -> set[int]:
+        return {file.name.upload for file in self.handed_in}
 
     def read_name(self, text: str) -> ExportName:
         """Read a file's name as that of this student's export, or else as a plain name."""

@@ -82,6 +82,7 @@ from __future__ import annotations
 import csv
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -260,23 +261,35 @@ class StoredGrading:
         Path(name).rename("out")
         self.course = course
         self.expected = json.loads(Path(f"{name}-expected.json").read_text())
-        self._tables = {file: read_table(file) for file in ("grades.csv", "scores.csv", "offered.csv")}
+        self._tables = {file: read_table(file) for file in ("grades.csv", "scores.csv")}
         self._decisions = read_decisions()
         self._runs = list_runs()
-        for output in "grades.csv", "grades.json", "scores.csv":
+        for output in "grades.csv", "scores.csv":
             Path("out", output).unlink(missing_ok=True)
 
     def check_unchanged(self) -> None:
-        """Compare the folder with the one that 2.0 left. Tables may have gained columns, and notes other words."""
+        """Compare the folder with the one that 2.0 left. Tables may have gained columns, and notes other words.
+
+        Ned's grade, which 2.0 has kept without an answer, is a question now.
+        """
+        self.course.run("return", "out")
         for file, old_rows in self._tables.items():
             for old, new in zip(old_rows, read_table(file), strict=True):
+                if "Ned" in old.get("names", ""):
+                    assert new["withheld"].startswith("the gradebook has 95, and"), new
+                    old |= {"score": "", "kept": "", "withheld": new["withheld"]}
                 for column in old.keys() - {"look at", "withheld"}:
                     assert new[column] == old[column], (file, column, old)
                 assert bool(new.get("withheld")) == bool(old.get("withheld")), new
-        assert read_decisions() == self._decisions
+        stored = len(self._decisions)
+        assert read_decisions()[:stored] == self._decisions
+        assert all(each["reason"] == "converted from version 2.0" for each in read_decisions()[stored:])
         origin = f"/tmp/release/terms/{Path.cwd().name}/"  # the page names a correction by the path that it had
-        shown = [[student, text.replace(origin, "")] for student, text in self.course.decisions()]
-        assert shown == self.expected["decisions"]
+        shown = [
+            [student, re.sub(r" \(ended: line .*", "", text.replace(origin, ""))]
+            for student, text in self.course.decisions()
+        ]
+        assert shown[:stored] == self.expected["decisions"]
         assert list_runs() == self._runs
 
 
@@ -321,6 +334,7 @@ def test_term_keeps_its_scores_its_decisions_and_its_upload(of_4c39d745, platfor
 def test_open_question_of_a_term_is_answered_with_the_stored_score(of_4c39d745, platform: str) -> None:
     stored = of_4c39d745(f"terms/{platform}")
     stored.course.run("accept", "out", "Dan Roe")
+    stored.course.run("keep", "out", "Ned")
     rows = read_table("grades.csv")
     assert not any(row["withheld"] for row in rows)
     scores = {row["submission"]: float(row["score"]) for row in rows if not row["kept"]}

@@ -27,8 +27,14 @@ def withheld() -> dict[str, str]:
 
 
 def states() -> dict[str, str]:
-    """The state of each student's row, by her first name."""
-    return {entry.label.split(", ")[-1].split()[0]: entry.state for entry in results().all_entries}
+    """The state of each student's row, by her first name. A row that `return` has written still counts as one."""
+    found = {}
+    for entry in results().all_entries:
+        state = entry.state
+        if state == "uploaded":
+            state = "replaced" if entry.answer else "row"
+        found[entry.label.split(", ")[-1].split()[0]] = state
+    return found
 
 
 def runs() -> set[Path]:

@@ -60,11 +60,6 @@ def test_correction_is_undone_without_the_download_and_without_trials(released):
     assert (scores()["kimeve_105"], runs()) == (0, before)
 
 
-def test_files_that_are_older_than_their_attempt_are_a_doubt(released):
-    released("ec43f416", "terms/moodle").run("return", "out")
-    assert "newer than the files" in withheld()["Ada_Bos_101"]
-
-
 def test_files_that_are_gone_are_no_doubt(released):
     course = released("ec43f416", "terms/moodle")
     before = written_scores()
@@ -180,7 +175,7 @@ def test_edit_of_the_policy_is_noticed(released, is_edited_first):
 def test_stored_answers_stay(released, release):
     course = released(release, "answers")
     course.run("return", "out")
-    assert states() == {"Gus": "open", "Hal": "kept", "Ivy": "replaced", "Jo": "kept", "Kit": "row"}
+    assert states() == {"Gus": "open", "Hal": "open", "Ivy": "replaced", "Jo": "kept", "Kit": "row"}
     assert course.upload() == {"Cox, Ivy": "80", "Elm, Kit": "80"}
 
 
@@ -198,7 +193,7 @@ def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(released,
 )
 def test_last_upload_before_version_1_6_counts_as_offered(released, folder, offers):
     released("odd-courses", folder).run("return", "out")
-    assert {(each.student, each.score) for each in results().course.folder.offers if not each.files} == offers
+    assert {row for each in results().course.folder.uploads if each.offer for row in each.scores.items()} == offers
 
 
 @pytest.mark.parametrize("release", RELEASES[1:4])

@@ -54,7 +54,7 @@ def check_kills(monkeypatch: pytest.MonkeyPatch, every: int = 1) -> None:
         if not convert_until(2, monkeypatch):  # the next command is killed, too
             assert convert_folder(OUT.absolute()) == notes, step
         assert contents(OUT) == expected, step
-        assert not list(OUT.glob(".*"))
+        assert {path.name for path in OUT.glob(".*")} == {".gitattributes", ".gitignore"}
     assert step > 20
 
 

@@ -1,8 +1,5 @@
 """Moodle's attempts, drafts and reopenings: a score goes only to the attempt whose files have earned it."""
 
-import time
-from pathlib import Path
-
 import pytest
 
 from support.course.late_course import (
@@ -16,7 +13,7 @@ from support.course.late_course import (
     set_policy,
 )
 from support.course.late_course import daily as daily
-from support.course.small_course import FAILS, PASSES
+from support.course.small_course import FAILS, PASSES, read_scores
 from support.course.small_course import course as course
 
 pytestmark = pytest.mark.quick
@@ -24,6 +21,7 @@ pytestmark = pytest.mark.quick
 BETTER = f"{PASSES}# better"
 SUBMITTED, DRAFT, REOPENED = "Submitted for grading", "Draft (not submitted)", "Reopened"
 NEWER_ATTEMPT = "an attempt that is newer than the files"
+NO_NEW_ATTEMPT = "the files have changed, but the worksheet shows no new attempt"
 OLD_LIST = "the files are newer than the class list"
 
 
@@ -42,6 +40,10 @@ class Moodle:
         folder = f"download{self.course.now}"
         self.course.write(f"{folder}/{MOODLE_FILE}", code)
         return f"{folder}/*"
+
+    def bens_file(self, code=BETTER):
+        """Put a file into the next download."""
+        self.course.write(f"download{self.course.now}/Ben Eng_12_assignsubmission_file/raft.py", code)
 
     def worksheet(self, day, status=SUBMITTED, grade="", graded=None, more=""):
         """`day` is her last change, and `graded` the day of the grade's last change."""
@@ -72,6 +74,11 @@ class Moodle:
         return self.course.upload(score=2).get("Participant 11")
 
 
+def assert_outcome_of_ada(course, expected):
+    course.run("remove", "out", "Ben_Eng_12")
+    assert_outcome(course, expected)
+
+
 @pytest.fixture
 def moodle(daily):
     return Moodle(daily)
@@ -87,7 +94,7 @@ def test_only_new_files_get_a_row_after_a_reopening(moodle, course, reopening):
     if reopening:
         assert "questions" not in moodle.on(3).pass_list(*reopening)
         assert moodle.row is None
-        assert Path("out/feedback.zip").exists() == (DRAFT in reopening)  # there, the page explains the grade
+        assert course.feedback_zip() == []
     cells = reopening[2:] if reopening else ()
     assert NEWER_ATTEMPT in moodle.on(5).pass_list(5, SUBMITTED, *cells)
     assert moodle.row is None
@@ -109,6 +116,12 @@ def test_same_files_in_a_late_attempt_stay_on_time(moodle, course, downloads_aga
     assert moodle.row == "10"
 
 
+def test_last_download_again_does_not_show_the_files_of_a_new_attempt(moodle, course):
+    files = moodle.on(1).download(PASSES)
+    course.grade(f"--roster={moodle.worksheet(1)}", files=files)
+    assert NEWER_ATTEMPT in course.grade(f"--roster={moodle.on(6).worksheet(6)}", files=files)
+
+
 def test_correction_does_not_stand_for_the_files_of_a_new_attempt(moodle, course):
     moodle.on(1).grade(FAILS, 1)
     moodle.on(3).pass_list(3)
@@ -121,32 +134,34 @@ def test_new_files_wait_for_a_worksheet_that_describes_them(moodle, course, row)
     moodle.on(1).grade(FAILS, 1)
     moodle.on(2).pass_list(*row)
     assert "--roster FILE" in moodle.on(6).grade_without_list(PASSES).partition("questions:")[2]
-    assert moodle.row is None
+    assert read_scores() == {}
     assert "questions" not in moodle.pass_list(6)
     assert moodle.row == "7"
 
 
-def test_old_downloads_change_nothing(moodle, course):
+def test_old_download_with_its_worksheet_is_a_question(moodle, course):
     old = moodle.on(1).download(FAILS), moodle.worksheet(1)
     moodle.on(6).grade(PASSES, 6)
-    assert "questions" not in course.grade(f"--roster={old[1]}", files=old[0])
+    assert "show that it is an old download" in course.grade(f"--roster={old[1]}", files=old[0])
+    assert outcome(course) == NO_NEW_ATTEMPT
+    assert "questions" not in answer(course, "If it is an old download")
     assert moodle.row == "7"
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "grade", "is_kept", "row"),
+    ("first", "second", "grade", "row"),
     [
-        (PASSES, FAILS, "10.00", False, None),
-        (PASSES, BETTER, "7.00", True, None),
-        (FAILS, PASSES, "7.00", False, None),
-        (FAILS, PASSES, "0.00", False, "10"),
+        (PASSES, FAILS, "10.00", None),
+        (PASSES, BETTER, "7.00", None),
+        (FAILS, PASSES, "7.00", None),
+        (FAILS, PASSES, "0.00", "10"),
     ],
-    ids=["lower", "kept", "a colleague's grade", "higher than the lab's own"],
+    ids=["lower", "same score", "a colleague's grade", "higher than the lab's own"],
 )
-def test_edit_after_grading_only_raises_the_labs_own_score_unasked(moodle, first, second, grade, is_kept, row):
+def test_edit_after_grading_only_raises_the_labs_own_score_unasked(moodle, first, second, grade, row):
     moodle.on(1).grade(first, 1)
     moodle.on(2).pass_list(1, grade=grade, graded=2)
-    assert ("questions" in moodle.on(3).grade(second, 3, grade=grade, graded=2)) == (not (row or is_kept))
+    assert ("questions" in moodle.on(3).grade(second, 3, grade=grade, graded=2)) == (not row)
     assert moodle.row == row
 
 
@@ -167,7 +182,7 @@ def test_kept_grade_belongs_to_its_attempt(moodle, course, row, expected):
 def test_empty_grade_was_cleared_only_if_it_has_a_time(moodle, course, graded, row):
     ben = 'Participant 12,Ben Eng,Submitted for grading,{},10.00,"1 December 2026, 9:00 AM",-'
     moodle.on(1)
-    course.write(f"download{course.now}/Ben Eng_12_assignsubmission_file/raft.py", BETTER)
+    moodle.bens_file()
     moodle.grade(PASSES, 1, more=ben.format(""))
     assert ("may have cleared" in moodle.on(3).pass_list(1, graded=graded, more=ben.format("10.00"))) == (not row)
     assert moodle.row == row
@@ -193,17 +208,6 @@ def test_attempts_are_told_apart_in_any_language(moodle, course, first, second, 
 # --- files and worksheets from different moments ---
 
 
-@pytest.fixture
-def machine_in_utc():
-    """The grader also reads the time of a file on the machine's own clock."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("TZ", "UTC")
-        time.tzset()
-        yield
-    time.tzset()
-
-
-@pytest.mark.usefixtures("machine_in_utc")
 @pytest.mark.parametrize(
     ("downloaded", "modified", "due", "zone", "expected"),
     [
@@ -211,41 +215,43 @@ def machine_in_utc():
         ("01:00", "2:00 AM", "", "America/New_York", NEWER_ATTEMPT),
         ("01:00", "8:00 AM", DUE, "Europe/Oslo", NEWER_ATTEMPT),
         ("01:55", "2:00 AM", DUE, "", 9),
-        ("05:00", "8:00 AM", DUE, "", "the time zone of the worksheet"),
-        ("05:00", "8:00 AM", "", "", 9),
+        ("05:00", "8:00 AM", DUE, "", NEWER_ATTEMPT),
+        ("05:00", "8:00 AM", "", "", NEWER_ATTEMPT),
+        ("19:55", "8:00 AM", "", "", 9),
     ],
-    ids=["due's zone", "named zone", "eastern zone", "time of upload", "unknown zone", "no due"],
+    ids=["due's zone", "named zone", "eastern zone", "time of upload", "unknown zone", "no due", "one session"],
 )
 def test_late_attempt_is_compared_with_the_files_in_the_worksheets_zone(
     moodle, course, downloaded, modified, due, zone, expected
 ):
     """Ada hands in at 02:00 on the clock of the deadline."""
     set_policy(course, due, zone)
-    files = moodle.on(5, downloaded).download(PASSES)
+    moodle.on(5, downloaded).grade_without_list(PASSES)
     worksheet = moodle.on(5).worksheet_with(f"{SUBMITTED} - 2 hours 1 min late", f"5 December 2026, {modified}")
-    course.grade(f"--roster={worksheet}", files=files)
+    course.run("return", "out", f"--roster={worksheet}")
     assert_outcome(course, expected)
 
 
 @pytest.mark.parametrize(("day", "expected"), [(2, 10), (4, NEWER_ATTEMPT)])
 def test_punctual_attempt_is_newer_than_the_files_only_if_no_zone_explains_the_gap(moodle, course, day, expected):
-    files = moodle.on(2, "08:00").download(PASSES)
-    course.grade(f"--roster={moodle.on(4).worksheet(day)}", files=files)
+    moodle.on(2, "08:00").grade_without_list(PASSES)
+    moodle.on(4).pass_list(day)
     assert_outcome(course, expected)
 
 
 @pytest.mark.parametrize(("clock", "expected"), [("10:30", NEWER_ATTEMPT), ("13:00", 10)])
 def test_files_from_the_session_of_an_earlier_worksheet_belong_to_its_attempt(moodle, course, clock, expected):
-    worksheet = moodle.on(2, "10:00").worksheet(1)
-    course.grade(f"--roster={worksheet}", files=moodle.on(2, clock).download(PASSES))
+    moodle.on(2, "10:00").bens_file()
+    course.grade(f"--roster={moodle.worksheet(1)}", files=f"download{course.now}/*")
+    moodle.on(2, clock).grade_without_list(PASSES)
     moodle.on(2).pass_list(2)
-    assert_outcome(course, expected)
+    assert_outcome_of_ada(course, expected)
 
 
 def test_files_that_change_right_after_a_worksheet_wait_only_for_the_next_one(moodle, course):
     moodle.on(1).grade(FAILS, 1)
     moodle.on(2, "11:30").pass_list(1)
-    assert OLD_LIST in moodle.on(2, "12:00").grade_without_list(PASSES)
+    assert NO_NEW_ATTEMPT in moodle.on(2, "12:00").grade_without_list(PASSES)
     moodle.on(2).pass_list(2)
     assert moodle.row == "10"
 
@@ -257,9 +263,10 @@ def test_files_that_change_right_after_a_worksheet_wait_only_for_the_next_one(mo
 def test_worksheet_describes_only_files_that_follow_it_soon(moodle, course, has_earlier_files, day, clock, expected):
     if has_earlier_files:
         moodle.on(1).grade(FAILS, 1)
-    worksheet = moodle.on(3).worksheet(3)
-    course.grade(f"--roster={worksheet}", files=moodle.on(day, clock).download(PASSES))
-    assert_outcome(course, expected)
+    moodle.on(3).bens_file()
+    course.grade(f"--roster={moodle.worksheet(3)}", files=f"download{course.now}/*")
+    moodle.on(day, clock).grade_without_list(PASSES)
+    assert_outcome_of_ada(course, expected)
 
 
 @pytest.mark.parametrize(("day", "expected"), [(3, 10), (6, "no class list shows when")])
@@ -333,7 +340,7 @@ def test_extension_counts_for_an_attempt_before_and_after_its_reopening(moodle, 
 @pytest.mark.parametrize(("purpose", "row"), [("To count these files", "9"), ("To leave them out", None)])
 def test_draft_waits_for_an_answer_or_for_its_submission(moodle, course, purpose, row):
     moodle.on(5)
-    course.write(f"download{course.now}/Ben Eng_12_assignsubmission_file/raft.py", BETTER)
+    moodle.bens_file()
     ben = 'Participant 12,Ben Eng,Submitted for grading,,10.00,"1 December 2026, 9:00 AM",-'
     assert "is 'draft'" in moodle.grade(PASSES, 5, DRAFT, more=ben)
     assert moodle.row is None

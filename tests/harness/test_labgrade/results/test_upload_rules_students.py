@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from support.course.late_course import answer, grade_with, set_policy
-from support.course.small_course import FAILS, PASSES
+from support.course.late_course import answer, grade_with
+from support.course.small_course import FAILS, PASSES, read_scores
 from support.course.small_course import course as course
 
 pytestmark = pytest.mark.quick
@@ -33,7 +33,7 @@ def test_members_of_a_group_share_a_question_and_have_their_own_answers(course):
     course.write("in/red.py", PASSES)
     printed = grade_with(course, "Name,Group,Score", "Ada Bos,red,3.25", "Ben Eng,red,4", "Cy Fox,red,")
     assert "answer 1 question above" in printed
-    assert course.upload() == {"Cy Fox": "10"}
+    assert course.upload() == {}
     course.run("accept", "out", "Ben Eng")
     assert "questions" not in answer(course, "To keep the gradebook's grade")
     assert course.upload() == {"Ben Eng": "10", "Cy Fox": "10"}
@@ -51,7 +51,7 @@ def test_excused_member_gets_no_row_but_the_groups_page(course):
 
 
 def test_excused_student_gets_no_page_and_is_marked(uploaded):
-    assert "questions" not in pass_grades(uploaded, "EX", "10")
+    assert "questions" not in pass_grades(uploaded, "EX", "")
     assert uploaded.feedback_zip() == ["engben_12_5002_feedback.html"]
     assert "the lab's score does not count" in uploaded.run("explain", "out", "abos")
     page = Path("out/index.html").read_text()
@@ -74,7 +74,7 @@ def test_cleared_grade_outlasts_a_new_order_of_ids(course):
     assert "may have cleared" in grade_with(course, "Login,Score,ID,Name", "abos,,11,Ada")
 
 
-def test_offered_score_outlasts_a_new_order_of_ids(course):
+def test_uploaded_score_outlasts_a_new_order_of_ids(course):
     course.write("in/abos.py", FAILS)
     grade_with(course, "Name,ID,Login,Score", "Ada,11,abos,")
     course.write("in/abos.py", PASSES)
@@ -97,14 +97,14 @@ def test_student_who_is_renamed_on_moodle_keeps_her_submission(course, sender, l
     assert ("questions" not in printed) == bool(course.upload()) == is_same
 
 
-@pytest.mark.parametrize(("grade", "is_kept"), [("2.3", False), ("2.30", True)])
-def test_score_that_moodle_has_rounded_does_not_differ(course, grade, is_kept):
+@pytest.mark.parametrize(("grade", "is_asked"), [("2.3", False), ("2.30", True)])
+def test_score_that_moodle_has_rounded_does_not_differ(course, grade, is_asked):
     course.write(f"in/{MOODLE_ADA}", PASSES)
     row = "Participant 11,Ada Bos,Submitted for grading - 2 hours late,{},4.5"
     grade_with(course, WORKSHEET, row.format(""))
     assert course.upload() == {"Participant 11": "2.25"}
-    assert "questions" not in grade_with(course, WORKSHEET, row.format(grade))
-    assert (course.upload(), bool(course.grades()["Ada_Bos_11"]["kept"])) == ({}, is_kept)
+    assert ("questions" in grade_with(course, WORKSHEET, row.format(grade))) == is_asked
+    assert course.upload() == {}
 
 
 @pytest.mark.parametrize(
@@ -113,48 +113,41 @@ def test_score_that_moodle_has_rounded_does_not_differ(course, grade, is_kept):
         (ADA, "Student,ID,Section,Raft (47)\nPoints Possible,,,10\nAda Bos,11,A,0"),
         (MOODLE_ADA, f"{WORKSHEET}\nParticipant 11,Ada Bos,Submitted for grading,0.00,10"),
     ],
-    ids=["canvas.csv", "moodle.csv"],
+    ids=["canvas", "moodle"],
 )
-def test_upload_raises_a_score_from_before_the_first_class_list(course, file, table):
+def test_grade_that_the_lab_has_not_uploaded_is_a_question_even_if_it_was_its_score(course, file, table):
     course.write(f"in/{file}", FAILS)
     course.grade()
     course.write("repaired.py", PASSES)
     course.run("regrade", "out", "ada" if file == MOODLE_ADA else "bosada", "--file=repaired.py")
-    assert "questions" not in grade_with(course, table)
-    assert len(course.upload()) == 1
+    assert "the gradebook has 0" in grade_with(course, table)
+    assert course.upload() == {}
 
 
-@pytest.mark.parametrize(
-    ("file", "table", "upload"),
-    [
-        (ADA, "", "canvas.csv"),
-        (MOODLE_ADA, "", "moodle.csv"),
-        ("ada_bos.py", "Name\nAda Bos", "scores.csv"),
-        ("ada_bos.py", "Name,Score\nAda Bos,", "scores.csv"),
-    ],
-)
-def test_lower_score_waits_if_no_list_shows_the_earlier_upload(course, file, table, upload):
-    course.write(f"in/{file}", PASSES)
+@pytest.mark.parametrize("table", ["Name\nAda Bos", "Name,Score\nAda Bos,"])
+def test_lower_score_waits_if_no_list_shows_the_earlier_upload(course, table):
+    course.write("in/ada_bos.py", PASSES)
     grade_with(course, table)
-    course.write(f"in/{file}", FAILS)
+    course.write("in/ada_bos.py", FAILS)
     assert "but you may have uploaded" in course.grade()
-    assert not Path("out", upload).exists() or not course.upload(upload)
+    course.run("return", "out")
+    assert read_scores() == {}
     assert "questions" not in answer(course, "To upload the lab's score")
-    assert list(course.upload(upload, score=2 if upload == "moodle.csv" else -1).values()) == ["0"]
+    assert course.upload() == {"Ada Bos": "0"}
 
 
 def test_new_list_without_a_score_column_releases_no_lower_score(course):
     for code in PASSES, FAILS:
         course.write("in/ada_bos.py", code)
         grade_with(course, "Name", "Ada Bos")
-    assert course.upload() == {}
+    assert "you may have uploaded 10" in grade_with(course, "Name", "Ada Bos", "Cy Fox")
     answer(course, "To upload the lab's score")
     assert "questions" not in grade_with(course, "Name", "Ada Bos", "Ben Eng")
-    assert course.upload() == {"Ada Bos": "0"}
+    assert read_scores() == {"Ada Bos": "0"}
 
 
-@pytest.mark.parametrize(("grades", "rows"), [(["10", "", ""], 2), (["10", "10", ""], 0), (["10", "1", ""], 1)])
-def test_empty_grade_was_cleared_if_half_of_its_upload_has_arrived(course, grades, rows):
+@pytest.mark.parametrize(("grades", "rows"), [(["10", "", ""], 2), (["10", "10", ""], 1), (["10", "1", ""], 1)])
+def test_grade_that_no_list_has_shown_gets_its_row_again(course, grades, rows):
     for name in "ada", "ben", "cyd":
         course.write(f"in/{name}.py", f"{PASSES}# {name}")
     for cells in ["", "", ""], grades:
@@ -192,35 +185,13 @@ def test_each_column_has_its_own_answers(course):
 
 
 def test_grader_asks_for_a_new_list_before_a_second_upload(uploaded):
-    assert "first pass a new gradebook" in uploaded.run("return", "out")
-    assert "first pass" not in pass_grades(uploaded, "5", "")
-    pass_grades(uploaded, "7", "10")
-    assert "upload the lower grades first" in uploaded.run("accept", "out", "abos")
+    assert "pass a new one first" in uploaded.run("return", "out", "--on-time=abos")
+    assert "pass a new one" not in pass_grades(uploaded, "5", "")
 
 
 def test_table_of_the_feedback_adds_up(uploaded):
     table = Path("out/bosada_11/feedback.html").read_text().partition("</table>")[0]
     assert re.findall('class="number">([^<]*)</td>\\s*</tr>', table) == ["10 of 10", "\u22125", "5 of 10"]
-
-
-@pytest.mark.parametrize(
-    ("table", "is_class_list"),
-    [
-        ("Name,Extension\nAda Bos,2026-12-07", False),
-        ("Name\nAda Bos", True),
-        ("Name,Extension\nAda Bos,2026-12-07\nBen Eng,", True),
-    ],
-    ids=["a few extensions", "no extension", "half of the class"],
-)
-def test_only_a_short_list_of_extensions_leaves_the_class_list_in_force(course, table, is_class_list):
-    set_policy(course)
-    for name in "ada_bos", "dan_gil":
-        course.write(f"in/{name}.py", f"{PASSES}# {name}")
-    grade_with(
-        course, "Name,Submitted", *(f"{name},2026-12-01" for name in ("Ada Bos", "Ben Eng", "Cy Fox", "Dan Gil"))
-    )
-    assert ("has no such student" in grade_with(course, table)) == is_class_list
-    assert ("Dan Gil" in course.upload()) == (not is_class_list)
 
 
 def test_kept_grade_outlasts_another_language_of_moodle(course):
@@ -241,13 +212,13 @@ def test_kept_grade_outlasts_a_reopening(course):
 
 
 def test_new_list_whose_only_change_is_an_attempt_shows_that_an_upload_has_not_arrived(course):
-    """Ada's lower score then replaces nothing. Without any change, the list could be a copy of the one before."""
+    """Ada's lower score then replaces nothing. Without any change, the folder would already have the list."""
     head = f"{WORKSHEET},Last modified (submission),Last modified (grade)"
     rows = "Participant 11,Ada Bos,Submitted,,10,1 December 2026 10:00,-\nParticipant 12,Ben Eng,Submitted,,10,{},-"
     course.write(f"in/{MOODLE_ADA}", PASSES)
     grade_with(course, head, rows.format("1 December 2026 10:00"))
-    course.write(f"in/{MOODLE_ADA}", FAILS)
-    assert "you may have uploaded 10" in course.grade()
+    course.write("other.py", FAILS)
+    assert "you may have uploaded 10" in course.run("regrade", "out", "ada", "--file=other.py")
     grade_with(course, head, rows.format("2 December 2026 10:00"))
     assert course.upload(score=2) == {"Participant 11": "0"}
 

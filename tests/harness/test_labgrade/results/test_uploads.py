@@ -40,11 +40,10 @@ def moodle(course: SmallCourse) -> SmallCourse:
 
 def test_groups_from_moodle_get_their_scores_and_feedback(moodle: SmallCourse) -> None:
     moodle.grade()
-    assert moodle.upload("moodle.csv", score=2) == {"Participant 5": "10"}
+    assert "pass a class list" in moodle.transcript[-1]
     for again in ("--roster", "class.csv"), ():  # the class list is kept
         told = moodle.run("return", "out", *again)
         assert moodle.upload(key=1) == {"Ada Bos": "100", "Ben Eng": "100", "Eve Sim": "0"}
-        assert not Path("out/moodle.csv").exists()
         assert moodle.feedback_zip() == [
             f"{who}_assignfeedback_file_feedback.html" for who in ("Team A_5", "Team B_70")
         ]
@@ -53,7 +52,7 @@ def test_groups_from_moodle_get_their_scores_and_feedback(moodle: SmallCourse) -
             "  Chloé Ng chloe@x.example: Your submission could not be graded: raft.py in the submission is empty"
             in told
         )
-        assert told.splitlines()[-1] == (
+        assert told.splitlines()[-1].removeprefix("unless you have done so, ") == (
             "upload out/scores.csv: the scores of 3 students in 'Grade', scaled from 10 to 100 points; "
             "then out/feedback.zip: the feedback pages of 2 submissions"
         )
@@ -74,7 +73,6 @@ def test_group_from_canvas_gets_scores_and_pages_with_names_on_one_scale(course:
     course.run("return", "out", "--groups", "teams.csv")
     assert "questions" not in course.grade()  # the groups are kept
     assert course.upload(key=1) == {"70": "12.5", "71": "12.5", "72": "25"}
-    assert not Path("out/canvas.csv").exists()
     names = ("ngchloe_72_9002", "team1_71_9001")  # one for a group; no other number may stand before the user's
     assert course.feedback_zip() == [f"{name}_feedback.html" for name in names]
     words = re.sub(r"<style>.*</style>|<[^>]*>", " ", Path("out/feedback/team_1_71.html").read_text(), flags=re.DOTALL)
@@ -86,13 +84,12 @@ def test_group_from_canvas_gets_scores_and_pages_with_names_on_one_scale(course:
     assert "<td>Ng, Chloé</td>" in Path("out/index.html").read_text()
 
 
-def test_platforms_file_is_written_beside_a_list_of_another_kind(course: SmallCourse) -> None:
-    """Moodle would give the score and the page to the participant with the number of Ada's seat."""
+def test_pages_keep_their_platforms_names_beside_a_list_of_another_kind(course: SmallCourse) -> None:
+    """Moodle would give the page to the participant with the number of Ada's seat."""
     course.write("in/Ada Bos_70_assignsubmission_file_raft.py", PASSES)
     course.write("in/Team A_12_assignsubmission_file_raft.py", PASSES)
     course.write("seats.csv", "Name,Seat,Group\nAda Bos,Seat 12,\nBen Eng,Seat 13,Team A\n")
     course.grade("--roster", "seats.csv")
-    assert course.upload("moodle.csv", score=2) == {"Participant 70": "10"}
     assert course.feedback_zip()[0] == "Ada Bos_70_assignfeedback_file_feedback.html"
 
 
@@ -127,11 +124,11 @@ def test_members_of_a_team_may_hand_in_the_same_code(course: SmallCourse) -> Non
 def test_scores_with_missing_trials_are_not_uploaded(course: SmallCourse) -> None:
     for file in ("bosada_70_9001_raft.py", "engben_71_9002_raft.py", "Chloé Ng_72_assignsubmission_file_raft.py"):
         course.write(f"in/{file}", PASSES)
+    course.write("class.csv", GRADEBOOK)
     course.grade()
-    told = course.grade("--trials", "2", "--only", "bosada")
+    told = course.grade("--trials", "2", "--only", "bosada", "--roster=class.csv")
     assert "Chloé_Ng_72, engben_71 have no score yet: trials are missing" in told
-    assert course.upload("canvas.csv") == {"bosada": "10"}
-    assert not Path("out/moodle.csv").exists()
+    assert course.upload() == {"Bos, Ada": "25"}
     assert course.feedback_zip() == ["bosada_70_9001_feedback.html"]
     assert [page.name for page in Path("out/feedback").iterdir()] == ["bosada_70.html"]
 
@@ -139,8 +136,11 @@ def test_scores_with_missing_trials_are_not_uploaded(course: SmallCourse) -> Non
 def test_raft_that_cannot_be_imported_has_no_score(course: SmallCourse) -> None:
     course.write("in/bosada_70_9001_raft.py", FAILS)
     course.grade()
-    assert course.upload("canvas.csv") == {"bosada": "0"}
+    assert course.scores() == {"bosada_70": 0}
+    course.write("class.csv", GRADEBOOK)
     (records,) = Path("out").glob("trials/*/*/runs/*/box/report/records.jsonl")
     records.write_text(records.read_text().replace('"cause":"lab"', '"cause":"import"'))
-    assert "write to these students, who have no score:\n  bosada" in course.run("return", "out")
-    assert not Path("out/canvas.csv").exists()
+    assert "write to these students, who have no score:\n  Bos, Ada" in course.run(
+        "return", "out", "--roster=class.csv"
+    )
+    assert not Path("out/scores.csv").exists()

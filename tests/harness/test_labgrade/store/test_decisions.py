@@ -9,6 +9,7 @@ import pytest
 from labgrade.base.errors import GradingError
 from labgrade.store import decisions as kinds
 from labgrade.store.decisions import Decisions, Late, OnTime, Remove
+from labgrade.submissions.submission import Submission
 
 pytestmark = pytest.mark.quick
 
@@ -47,6 +48,9 @@ def test_each_kind_is_read_as_it_was_written(file):
         Late("ada", FILES, 26.5, "2026-12-07 23:59"),
         kinds.Keep("1001", "40", 0.0, "Ada Bos"),
         kinds.Replace("1001", "A-", 1e-7, class_list=datetime(2026, 12, 7, 9, 0, 0, 1, UTC)),
+        kinds.Extension("Ada Bos", "2026-12-07 23:59"),
+        kinds.ConfirmAll("the deadline is right"),
+        kinds.Undo("0123abcd"),
         kinds.Sender("team_12_3456_7890_raft.py", "team_12"),
         kinds.Column("a=b", "Due"),
         kinds.Status("Palautettu", "submitted"),
@@ -103,7 +107,7 @@ def test_later_entry_counts_and_only_for_its_own_files(file):
     [
         (VALID.replace("on time", "in time"), "in time"),
         (VALID.replace('kind = "on time"', ""), "kind"),
-        (VALID.replace("files", "file"), "file"),
+        (f"{VALID}hours = 2", "hours"),
         (VALID.replace(FILES, FILES[:5]), "files"),
         (VALID.replace("on time", "late") + "hours = -1", "hours"),
         (VALID.replace("on time", "late") + "hours = nan", "hours"),
@@ -111,7 +115,7 @@ def test_later_entry_counts_and_only_for_its_own_files(file):
         (VALID.replace("[[decision]]", "[[decision]"), "not valid TOML"),
         ('[[decision]]\nkind = "column"\ntitle = "Until"\nmeaning = "Later"', "Extension"),
         (VALID.replace("ada", "eve"), "there is no submission eve"),
-        (VALID.replace(FILES, OTHER_FILES), f"ada has no files {OTHER_FILES}; its latest are {FILES}"),
+        (VALID.replace(FILES, OTHER_FILES), f"ada has no files {OTHER_FILES}; remove the key"),
         (VALID.replace("on time", "correct") + f'instead = "{OTHER_FILES}"', f"has no files {OTHER_FILES}"),
         ("# Bj\udcf6rn", "save the file as UTF-8"),
     ],
@@ -119,5 +123,5 @@ def test_later_entry_counts_and_only_for_its_own_files(file):
 def test_mistake_gets_an_error_with_its_line(file, entry, complaint):
     file.write_text(VALID + entry, errors="surrogateescape")
     with pytest.raises(GradingError, match=r"decisions\.toml.*line 6\b.*Nothing has changed") as error:
-        Decisions(file).check({"ada": [f"{FILES}cdef"]})
+        Decisions(file).check([Submission(file, "ada", content=f"{FILES}cdef")])
     assert complaint in str(error.value)

@@ -1,0 +1,77 @@
+"""A decision by hand needs only a kind, a name and a value."""
+
+from pathlib import Path
+
+import pytest
+
+from support.course.canvas_class import canvas as canvas
+from support.course.canvas_class import gradebook
+from support.course.small_course import PASSES
+from support.course.small_course import course as course
+
+pytestmark = pytest.mark.quick
+
+FILE = Path("out/decisions.toml")
+REASON = 'reason = """she has mailed\nus"""  # on Sunday'
+
+
+def decide(*entries):
+    FILE.write_text("".join(f"[[decision]]\n{entry}\n{REASON}\n" for entry in entries))
+
+
+@pytest.mark.parametrize(
+    ("entry", "text", "penalty"),
+    [
+        ('kind = "late"\nstudent = "Ben Eng"\nhours = 3', "3 hours late", 5),
+        ('kind = "late"\nsubmission = "Eng, Ben"', "late", 5),
+        ('name = 12\nkind = "on time"', "on time", 0),
+        ('kind = "remove"\nsubmission = "engben_12"', "removed", "gone"),
+        ('kind = "extension"\nname = "Ben Eng"\nuntil = 2026-12-07', "an extension until 2026-12-07", 0),
+    ],
+)
+def test_entry_counts_and_keeps_the_staffs_words(canvas, entry, text, penalty):
+    decide(entry)
+    assert text in canvas.run("status", "out")
+    for _ in range(2):
+        canvas.run("return", "out")
+        assert [described for _, described in canvas.decisions()] == [text]
+        assert canvas.grades().get("engben_12", {}).get("penalty", "gone") == penalty
+    assert all(line in FILE.read_text() for line in (*entry.splitlines(), REASON))
+
+
+def test_entry_is_about_the_files_that_the_folder_had_when_it_was_written(canvas):
+    decide('kind = "on time"\nstudent = "Ben Eng"')
+    canvas.write("two/engben_LATE_12_6000_raft.py", f"{PASSES}# new")
+    canvas.grade(gradebook(canvas, "0"), files="two/*")
+    assert canvas.scores()["engben_12"] == 5
+
+
+@pytest.mark.parametrize(
+    ("entry", "score", "rows"),
+    [('kind = "keep"', 4, {}), ('kind = "keep"\ngrade = 4.0', 4, {}), ('kind = "accept"', 5, {"Eng, Ben": "5"})],
+)
+def test_answer_about_a_grade_is_for_the_score_that_the_other_entries_give(canvas, entry, score, rows):
+    canvas.run("return", "out", gradebook(canvas, "0", "4"))
+    decide(f'{entry}\nstudent = "Ben Eng"', 'kind = "late"\nstudent = "Ben Eng"')
+    assert (canvas.upload(), canvas.scores()["engben_12"]) == (rows, score)
+
+
+@pytest.mark.parametrize(
+    ("entry", "error"),
+    [
+        ('kind = "late"\nstudent = "Eve"', "there is no submission Eve"),
+        ('kind = "late"', "say whom this entry is about"),
+        ('kind = "late"\nstudent = "Ben Eng"\nhour = 3', "hour"),
+        ('kind = "keep"\nstudent = "Ben Eng"\ngrade = 8', "Enter the grade on the platform"),
+        ('kind = "correct"\nstudent = "Ben Eng"', "regrade --file"),
+        ('kind = "extension"\nstudent = "Eve"\nuntil = 2026-12-07', "matches nobody"),
+        ('kind = "extension"\nstudent = "Ben Eng"\nuntil = "Monday"', "Write a date like"),
+    ],
+)
+def test_mistake_is_named_with_its_line_and_changes_nothing(canvas, entry, error):
+    decide(entry)
+    before = FILE.read_text()
+    printed = canvas.run("return", "out", status=2)
+    assert "decisions.toml, line 1: " in printed
+    assert error in printed
+    assert FILE.read_text() == before
