@@ -22,7 +22,7 @@ def set_policy(course: SmallCourse, due: str = DUE, zone: str = "") -> None:
 
 
 def set_clock(course: SmallCourse, time: str) -> None:
-    """Set the time of the next files, on the clock of the deadline."""
+    """Set the time of the next command, on the clock of the deadline."""
     course.now = int(datetime.fromisoformat(f"{time}-05:00").timestamp())
 
 
@@ -72,3 +72,10 @@ def answer(course: SmallCourse, purpose: str, **placeholders: str) -> str:
     found = re.search(f"{re.escape(purpose)}[^`\n]*`(.*?)`", course.transcript[-1])
     assert found, course.transcript[-1]
     return course.follow(re.sub(r"\b[A-Z]{4,}\b", lambda word: placeholders[word[0]], found[1]))
+
+
+def corrected_upload(course: SmallCourse, key: int = 0, score: int = -1) -> dict[str, str]:
+    """The scores to import, after the staff has taken back each upload that the last output calls outdated."""
+    for command in re.findall("has outdated scores .* take it back: `(.*)`", course.transcript[-1]):
+        course.follow(command)
+    return course.upload(key, score)

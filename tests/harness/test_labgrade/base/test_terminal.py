@@ -19,6 +19,7 @@ def test_terminal_gets_the_same_words_as_a_pipe_within_its_width(course, monkeyp
     course.write("in/ada_bos.py", PASSES)
     course.write("in/eve.py", FAILS)
     course.grade("--roster=class.csv")
+    course.run("return", "out")  # it writes the upload, and the next two commands only name it
     piped = course.run("return", "out")
     monkeypatch.setenv("COLUMNS", "80")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)

@@ -1,5 +1,6 @@
 """Tests of a first grading and of the staff's corrections. test_grade_term_corrections.py combines them at random."""
 
+import os
 import re
 from pathlib import Path
 
@@ -7,6 +8,7 @@ import pytest
 
 from labrun.record import from_line, to_line
 from support.course.grading import GOOD, runs_of
+from support.course.late_course import answer, corrected_upload
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
@@ -18,6 +20,7 @@ GRADEBOOK = """Student,ID,SIS Login ID,Section,Raft (47)
 "Student, Test",99,0a1b,A,
 """
 UPLOAD = "in/bosada_11_5001_raft.py"
+EDITED = "has changed, although the student has handed in nothing new"
 
 
 @pytest.fixture
@@ -64,28 +67,27 @@ def test_column_option_overrides_the_policys_assignment(canvas):
 def test_earlier_version_at_the_same_path_causes_a_question(course, file, has_old_times):
     """A download may have overwritten a repair, or the student may have reverted to it, as with `git revert`."""
     course.write("class.csv", GRADEBOOK)
-    for text in (FAILS, PASSES, FAILS):
+    for position, text in enumerate([FAILS, PASSES, FAILS]):
         course.write(file, text)
-        if not has_old_times:
-            Path(file).touch()
+        if has_old_times:
+            os.utime(file, (1000 - position,) * 2)
         printed = course.grade("--roster=class.csv")
-    assert "is an earlier version again" in printed
-    assert course.upload() == {}
+    assert "in has earlier files again" in printed
+    assert corrected_upload(course) == {}
     course.run("accept", "out", "abos")
     assert "questions" not in course.grade()
     assert course.upload() == {"Bos, Ada": "10"}
-    command = re.search("To grade that version: `(.*)`", course.undo("Bos, Ada"))[1]
-    course.follow(command)
-    assert course.upload() == {"Bos, Ada": "0"}
+    course.undo("Bos, Ada")
+    answer(course, "If the student has gone back to the earlier files")
+    assert corrected_upload(course) == {"Bos, Ada": "0"}
 
 
 def test_replaced_upload_in_the_same_folder_gives_no_points_unasked(canvas):
     canvas.grade("--roster=class.csv")
     canvas.write("in/bosada_11_9001_final.py", FAILS)
     assert "a later download has added files" in canvas.grade()
-    assert canvas.upload() == {}
+    assert corrected_upload(canvas) == {}
     canvas.run("regrade", "out", "abos", "--file=final.py")
-    canvas.run("accept", "out", "abos")  # the lower score
     assert canvas.upload() == {"Bos, Ada": "0"}
 
 
@@ -134,12 +136,12 @@ def test_two_versions_of_one_upload_cause_a_question(canvas, is_first_repaired):
     canvas.write(UPLOAD, first)
     canvas.grade("--roster=class.csv")
     canvas.write(UPLOAD.replace("in/", "second/"), second)
-    assert "either one may be the last version, or a repair" in canvas.grade(files="second/*")
-    assert canvas.upload() == {}
-    canvas.run(*(["regrade", "out", "abos", f"--file={UPLOAD}"] if is_first_repaired else ["accept", "out", "--all"]))
+    assert EDITED in canvas.grade(files="second/*")
+    assert corrected_upload(canvas) == {}
+    answer(canvas, "To grade the earlier ones" if is_first_repaired else "To grade the changed files")
     assert "questions" not in canvas.grade(files="second/*")
     assert canvas.upload() == {"Bos, Ada": "10"}
-    assert len(canvas.decisions()) == 1
+    assert [student for student, _ in canvas.decisions()].count("Bos, Ada") == 1
 
 
 def test_repair_of_a_chosen_earlier_attempt_has_the_time_of_that_attempt(canvas):
@@ -155,75 +157,85 @@ def test_repair_of_a_chosen_earlier_attempt_has_the_time_of_that_attempt(canvas)
 def test_extension_on_canvas_reaches_a_repaired_upload(canvas):
     Path(UPLOAD).unlink()
     late = UPLOAD.replace("_11", "_LATE_11")
-    for text, hours_ago in ((FAILS, 5), (PASSES, 0)):
-        canvas.write(late, text, hours_ago)
+    for text in (FAILS, PASSES):
+        canvas.write(late, text)
         canvas.grade("--roster=class.csv")
-    canvas.write(UPLOAD.replace("in/", "second/"), FAILS, hours_ago=5)
-    canvas.grade(files="second/*")
+    answer(canvas, "To grade the changed files")
+    assert canvas.upload() == {"Bos, Ada": "5"}
+    canvas.write(UPLOAD.replace("in/", "second/"), FAILS)
+    assert "questions" not in canvas.grade(files="second/*")
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
 def test_gradescope_export_without_the_repair_causes_a_question(canvas):
     entry = "submission_1:\n  :submitters:\n  - :name: Ada Bos\n"
     canvas.write("policy.toml", "[tool.labgrade]\ntrials = 1\n")
-    for folder, text in (("first", FAILS), ("first", PASSES), ("second", FAILS)):
+    steps = ("first", FAILS, ""), ("first", PASSES, EDITED), ("second", FAILS, "has earlier files again")
+    for folder, text, question in steps:
         canvas.write(f"{folder}/submission_1/raft.py", text)
         canvas.write(f"{folder}/submission_metadata.yml", entry)
         printed = canvas.grade("--roster=class.csv", files=f"{folder}/*")
-        assert ("or a repair" in printed) == (folder == "second")
+        assert question in printed
+        assert ("questions" in printed) == bool(question)
     canvas.run("accept", "out", "abos")
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
 @pytest.mark.parametrize("download", ["", "in/*"])
-@pytest.mark.parametrize("is_graded", [True, False])
-def test_loose_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, download, is_graded):
+def test_mailed_file_counts_in_place_of_the_upload_until_a_new_one_comes(canvas, download):
     Path(UPLOAD).unlink()
     canvas.write(UPLOAD.replace("_11", "_LATE_11"), FAILS)
-    if is_graded or not download:
-        canvas.grade("--roster=class.csv")
+    canvas.grade("--roster=class.csv")
     canvas.write("mail/abos.py", PASSES)
-    for _ in range(2):
-        printed = canvas.grade("--roster=class.csv", files=f"{download} mail/*")
-        assert "questions" not in printed
-        assert canvas.upload() == {"Bos, Ada": "5"}
+    canvas.follow(f"grade {download} mail/* --out out", status=2)
+    answer(canvas, "To let it replace the upload")
+    assert "questions" not in canvas.grade("--roster=class.csv", files=f"{download} mail/*")
+    assert canvas.upload() == {"Bos, Ada": "5"}
     ((student, text),) = canvas.decisions()
     assert (student, text.partition(" count, ")[2]) == ("Bos, Ada", "from mail/abos.py")
     canvas.grade()
     assert canvas.upload() == {"Bos, Ada": "5"}
     canvas.write("second/bosada_LATE_11_6001_raft-1.py", f"{FAILS}# new")
-    assert "mail/abos.py is left out, because other files of bosada_11" in canvas.grade(files="second/* mail/*")
+    printed = canvas.grade(files="second/* mail/*")
+    assert "mail/abos.py is left out, because the folder already has it" in printed
     assert "ended: the student has other files now" in canvas.decisions()[0][1]
-    assert canvas.upload() == {}  # the lower score needs an answer
+    assert "the lab's score is 0, but you may have uploaded 5" in printed
     canvas.run("accept", "out", "abos")
     assert canvas.upload() == {"Bos, Ada": "0"}
 
 
-@pytest.mark.parametrize(("file", "why"), [("mail/ada.py", "only part of"), ("mail/abos.txt", "neither a Python file")])
-def test_doubtful_loose_file_is_refused(canvas, file, why):
+def test_loose_file_beside_a_first_download_is_refused(canvas):
+    canvas.write("mail/abos.py", FAILS)
+    printed = canvas.follow("grade in/* mail/* --out out --policy policy.toml --roster class.csv", status=2)
+    assert "mail/abos.py seems to correct bosada_11" in printed
+    command = re.search("`(.*)`", printed)[1]
+    canvas.grade("--roster=class.csv")
+    canvas.follow(command)
+    assert corrected_upload(canvas) == {"Bos, Ada": "0"}
+
+
+@pytest.mark.parametrize("file", ["mail/ada.py", "mail/abos.txt"])
+def test_doubtful_loose_file_is_refused(canvas, file):
     canvas.grade("--roster=class.csv")
     canvas.write(file, FAILS)
-    assert why in canvas.run("grade", UPLOAD, file, "--out=out", status=2)
+    assert "seems to correct bosada_11" in canvas.run("grade", UPLOAD, file, "--out=out", status=2)
     assert canvas.upload() == {"Bos, Ada": "10"}
 
 
-@pytest.mark.parametrize("is_graded", [True, False])
-def test_loose_file_counts_in_place_of_a_repository(course, is_graded):
+def test_mailed_file_counts_in_place_of_a_repository(course):
     course.write("class.csv", "Name,ID\nAda Bos,abos\nWei Chen,wchen\n")
     for login in ("abos", "wchen"):
         course.write(f"in/lab-{login}/raft.py", f"{FAILS}# {login}")
-    if is_graded:
-        course.grade("--roster=class.csv")
+    course.grade("--roster=class.csv")
     course.write("mail/abos.py", PASSES)
+    course.follow("grade in/* mail/* --out out", status=2)
+    answer(course, "To let it replace the upload")
     for files in ("in/* mail/*", "mail/*", "in/*", "new/* mail/*"):
         if files.startswith("new"):
             Path("in").rename("new")
         assert "questions" not in course.grade("--roster=class.csv", files=files)
         assert course.upload() == {"Ada Bos": "10", "Wei Chen": "0"}
-    printed = course.undo("Ada Bos")
-    if not is_graded:
-        course.follow(re.search("To run them: `(.*)`", printed)[1])
-    assert course.upload() == {"Wei Chen": "0"}  # the lower score needs an answer
+    assert "the lab's score is 0, but you may have uploaded 10" in course.undo("Ada Bos")
     course.run("accept", "out", "abos")
     assert course.upload() == {"Ada Bos": "0", "Wei Chen": "0"}
 
@@ -239,16 +251,16 @@ def test_further_file_that_is_collected_by_hand_is_the_next_attempt(course):
 def test_repair_after_a_correction_causes_a_question(canvas):
     canvas.grade("--roster=class.csv")
     canvas.write("mail/abos.py", FAILS)
-    canvas.grade(files="mail/*")
+    canvas.run("regrade", "out", "abos", "--file=mail/abos.py")
     canvas.write(UPLOAD.replace("in/", "second/"), f"{PASSES}# repaired")
-    assert "either one may be the last version, or a repair" in canvas.grade(files="second/*")
+    assert EDITED in canvas.grade(files="second/*")
 
 
 def test_two_loose_files_for_one_upload_are_refused(canvas):
     canvas.grade("--roster=class.csv")
     canvas.write("abos.py", FAILS)
     canvas.write("Ada Bos.py", f"{FAILS}# again")
-    assert "pass only one" in canvas.run("grade", "abos.py", "Ada Bos.py", "--out=out", status=2)
+    assert "seems to correct bosada_11" in canvas.run("grade", "abos.py", "Ada Bos.py", "--out=out", status=2)
 
 
 @pytest.mark.parametrize(
@@ -289,7 +301,8 @@ def test_cleared_grade_stays_empty_if_the_staff_pastes_the_first_command(canvas)
     canvas.write("class.csv", gradebook)
     canvas.grade("--roster=class.csv")
     canvas.write("in/chenwei_12_5003_raft.py", PASSES)
-    canvas.grade()
+    canvas.write("class.csv", gradebook.replace("abos,A,", "abos,A,10"))
+    canvas.grade("--roster=class.csv")
     canvas.write("class.csv", f"{gradebook}10")  # both scores were uploaded, and somebody has cleared Ada's
     printed = canvas.run("return", "out", "--roster=class.csv")
     canvas.follow(re.search("may have cleared the grade\n.*`(.*)`", printed)[1])

@@ -3,11 +3,11 @@
 import csv
 import os
 import shutil
-from datetime import datetime
 from pathlib import Path
 
 import pytest
 
+from support.course.late_course import answer, corrected_upload, set_clock
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
@@ -64,17 +64,16 @@ def test_extension_outlasts_an_export_without_its_column_until_another_date_revo
     course.run("return", "out", gradebook(course))
     assert course.upload() == {"Bos, Ada": "10"}
     course.run("return", "out", gradebook(course, extension="2026-12-04"))
-    course.run("accept", "out", "ada")  # the higher score may have been uploaded
     assert course.upload() == {"Bos, Ada": "8"}
 
 
-@pytest.mark.parametrize(("answer", "score"), [("accept out ada", "8"), ("return out --on-time ada", "10")])
-def test_due_with_canvas_files_is_a_question_before_it_costs_points(course, answer, score):
+@pytest.mark.parametrize(("command", "score"), [("accept out ada", "8"), ("return out --on-time ada", "10")])
+def test_due_with_canvas_files_is_a_question_before_it_costs_points(course, command, score):
     policy(course, DUE, "late_penalty = 0.2")
     course.write("in/bosada_LATE_11_9001_raft.py", PASSES)
     assert "has no time to compare with the policy's deadline" in course.grade(gradebook(course))
     assert course.upload() == {}
-    course.follow(answer)
+    course.follow(command)
     assert course.upload() == {"Bos, Ada": score}
     assert "December" not in Path("out/bosada_11/feedback.txt").read_text()
 
@@ -94,7 +93,9 @@ def test_due_some_hours_after_moodles_deadline_needs_the_worksheets_zone(course,
 def test_files_that_are_older_than_the_worksheets_attempt_wait_for_a_new_download(course):
     policy(course, DUE, "late_penalty = 0.2")
     course.write(f"in/{MOODLE_ADA}", FAILS)
-    os.utime(f"in/{MOODLE_ADA}", (datetime(2026, 12, 3).timestamp(),) * 2)
+    set_clock(course, "2026-12-03 12:00")
+    course.grade()
+    set_clock(course, "2026-12-08 12:00")
     printed = course.grade(worksheet(course, " - 2 days 12 hours late", "Monday, 7 December 2026, 12:00 PM"))
     assert "an attempt that is newer than the files" in printed
     assert (course.upload(), row_of("Ada")["score"]) == ({}, "")
@@ -104,23 +105,26 @@ def test_files_that_are_older_than_the_worksheets_attempt_wait_for_a_new_downloa
     assert course.upload(score=2) == {"Participant 11": "8"}
 
 
-@pytest.mark.parametrize(("uploaded", "is_asked"), [("2026-12-05 04:00", True), ("2026-12-05 06:58", False)])
-def test_zip_with_times_in_utc_hides_no_later_attempt_in_the_west(course, uploaded, is_asked):
+@pytest.mark.parametrize(("passed", "is_asked"), [("2026-12-04 23:00", True), ("2026-12-05 01:58", False)])
+def test_date_of_a_download_is_compared_with_an_attempt_in_the_deadlines_zone(course, passed, is_asked):
     policy(course, DUE, "late_penalty = 0.2")
     course.write(f"in/{MOODLE_ADA}", PASSES)
-    os.utime(f"in/{MOODLE_ADA}", (datetime.fromisoformat(uploaded).timestamp(),) * 2)  # as `unzip` reads them
+    set_clock(course, passed)
+    course.grade()
+    set_clock(course, "2026-12-06 12:00")
     printed = course.grade(worksheet(course, " - 2 hours late", "Saturday, 5 December 2026, 1:59 AM"))
     assert ("newer than the files" in printed) == is_asked
 
 
 def test_repair_in_an_old_download_does_not_hide_an_upload_from_before_the_repair(course):
-    course.write(f"in/{MOODLE_ADA}", FAILS, hours_ago=48)
+    course.write(f"in/{MOODLE_ADA}", FAILS)
     course.grade()
     course.write(f"in/{MOODLE_ADA}", PASSES)
-    course.grade()
-    course.write(f"new/{MOODLE_ADA}", FAILS + "# more", hours_ago=24)
-    assert "either one may be the last version, or a repair" in course.grade(files="new/*")
-    assert course.scores() == {"Ada_Bos_11": None}
+    course.run("regrade", "out", "ada", f"--file=in/{MOODLE_ADA}")
+    assert course.scores() == {"Ada_Bos_11": 10}
+    course.write(f"new/{MOODLE_ADA}", FAILS + "# more")
+    assert "questions" not in course.grade(files="new/*")
+    assert course.scores() == {"Ada_Bos_11": 0}
 
 
 def test_on_time_does_not_pass_to_later_files(course):
@@ -128,6 +132,7 @@ def test_on_time_does_not_pass_to_later_files(course):
     course.grade(gradebook(course), "--on-time=ada", files=export(course, "first", "2026-12-05 05:04:00"))
     assert course.upload() == {"Bos, Ada": "10"}
     course.grade(gradebook(course), files=export(course, "second", "2026-12-26 12:00:00", PASSES + "# more"))
+    answer(course, "If nobody else has an extension")
     course.run("accept", "out", "ada")  # the higher score may have been uploaded
     assert course.upload() == {"Bos, Ada": "8"}
     assert "on time (ended: the student has other files now)" in course.run("status", "out")
@@ -140,7 +145,7 @@ def test_extension_ends_an_earlier_late_but_not_a_later_one(course):
     course.run("return", "out", gradebook(course, extension="2026-12-07"))
     assert course.upload() == {"Bos, Ada": "10"}
     course.run("return", "out", "--late=ada")
-    assert course.upload() == {"Bos, Ada": "8"}
+    assert corrected_upload(course) == {"Bos, Ada": "8"}
 
 
 def test_column_group_shares_a_score_only_if_the_staff_says_so(course):
@@ -166,11 +171,14 @@ def test_grades_csv_has_a_kept_grade_and_no_score_for_work_that_cannot_be_graded
     assert course.scores() == {"bosada_11": 4, "engben_12": None}
 
 
-def test_deduction_by_the_platforms_late_policy_is_kept_without_a_question(course):
+def test_deduction_by_the_platforms_late_policy_is_kept_only_by_an_answer(course):
     policy(course)
     course.write("in/bosada_LATE_11_9001_raft.py", PASSES)
     course.grade(gradebook(course))
-    assert "question" not in course.run("return", "out", gradebook(course, ada="9.00"))
+    assert "the gradebook has 9, and the lab's score is 10" in course.run(
+        "return", "out", gradebook(course, ada="9.00")
+    )
+    assert "question" not in answer(course, "To keep the gradebook's grade")
     assert (course.upload(), row_of("Ada")["kept"]) == ({}, "9")
     assert course.feedback_zip() == ["bosada_11_9001_feedback.html"]
 
@@ -211,23 +219,23 @@ def test_commands_need_neither_the_download_nor_any_output(course):
     assert (Path("out/grades.csv").read_text(), course.upload()) == (before, {"Bos, Ada": "10"})
 
 
-def test_copy_or_edit_of_a_gradebook_does_not_pass_for_a_new_export(course):
+def test_copy_of_a_gradebook_does_not_pass_for_a_new_export(course):
     course.write(f"in/{ADA}", PASSES)
     course.grade(gradebook(course))
     first = Path("class.csv").read_text()
-    assert "first pass a new gradebook" in course.run("return", "out", gradebook(course, extension="2026-12-07"))
     course.run("return", "out", gradebook(course, ada="10"))
     course.write("copy.csv", first)
-    assert "If the class list is not today's" in course.run("return", "out", "--roster=copy.csv")
+    assert "the folder already has this list" in course.run("return", "out", "--roster=copy.csv")
     assert course.upload() == {}
 
 
-def test_short_list_of_extensions_adds_to_the_gradebook(course):
+def test_file_of_extensions_leaves_the_class_list_as_it_is(course):
     policy(course, DUE, "late_penalty = 0.2")
     course.write("class.csv", "Name,ID\nAda Bos,s11\nBen Eng,s12\nCy Fox,s13\n")
     course.grade("--roster=class.csv", files=export(course, "in", "2026-12-07 12:00:00"))
     course.write("extensions.csv", "ID,Extension\ns11,2026-12-08\n")
-    assert "2 students without a submission" in course.run("return", "out", "--roster=extensions.csv")
+    course.run("extend", "out", "--file=extensions.csv")
+    assert "2 students without a submission" in course.run("return", "out")
     assert course.upload() == {"Ada Bos": "10"}
 
 
@@ -239,8 +247,8 @@ def test_emptied_extension_gets_a_note(course):
 
 def test_new_files_keep_their_question_until_their_own_time_is_in_the_list(course):
     policy(course, DUE, "late_penalty = 0.2")
-    course.write("in/ada.py", FAILS, hours_ago=48)
-    course.write("class.csv", "ID,Submitted\nada,2026-12-04 10:00\n", hours_ago=48)
+    course.write("in/ada.py", FAILS)
+    course.write("class.csv", "ID,Submitted\nada,2026-12-04 10:00\n")
     course.grade("--roster=class.csv")
     course.write("in/ada.py", PASSES)
     course.grade()
@@ -259,7 +267,7 @@ def test_corrected_time_in_the_staffs_own_list_can_count(course):
     course.write("class.csv", "ID,Submitted\nada,2026-12-05 20:00\n")
     assert "return out --late ada" in course.run("return", "out", "--roster=class.csv")
     course.run("return", "out", "--late=ada")
-    assert course.upload() == {"ada": "8"}
+    assert corrected_upload(course) == {"ada": "8"}
 
 
 def test_further_push_after_late_is_a_question(course):

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from support.course.late_course import answer, corrected_upload
 from support.course.small_course import FAILS, PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
@@ -72,6 +73,8 @@ def test_time_is_compared_with_the_due_date_in_its_zone(export: SmallCourse, due
     export.write("policy.toml", POLICY)
     export.write("class.csv", f"Email,Due\nada@x.example,{due}\nben@x.example,{due}\n")
     printed = export.grade("--roster", "class.csv", files="in/*2001")
+    if points == "5":
+        printed = answer(export, "If nobody else has an extension")
     assert export.upload().get("ada@x.example") == points
     assert ("questions" in printed) == (not points)
 
@@ -96,6 +99,7 @@ def test_newer_export_replaces_an_attempt(export: SmallCourse) -> None:
     export.write("in/submission_2003/raft.py", PASSES)
     export.write(METADATA, entry(2001, ADA + BEN) + entry(2003, CY, "2026-12-24 10:00:00.000000000 -08:00"))
     assert "submission_metadata.yml does not list them: submission_102" in export.grade()
+    answer(export, "If nobody else has an extension")
     for printed in (export.grade(), export.run("regrade", "out", "fox"), export.run("return", "out")):
         assert "questions" not in printed
         assert export.scores() == {"Ada_Bos_Benny": 10, "Cý_Fox": 5}
@@ -117,7 +121,7 @@ def test_assign_replaces_the_submitters_only_by_another_student(
 ) -> None:
     export.grade("--roster", "class.csv", files="in/*2001")
     export.run("assign", "out", "Ada_Bos_Benny", student)
-    assert export.upload().keys() == expected
+    assert corrected_upload(export).keys() == expected
 
 
 def test_folder_without_the_yaml_file_is_read_by_its_name(export: SmallCourse) -> None:
@@ -180,16 +184,15 @@ NICKNAMES = "  - :name: Addy\n  - :name: Benny\n"
 def test_each_unclear_submitter_takes_one_assign_until_the_group_changes(export):
     export.write(METADATA, entry(2001, CY + NICKNAMES))
     export.grade("--roster=class.csv")
-    for answer in ("102", "0101", "102 --for=Benny"):
-        assert "Addy is unclear" in export.run("assign", "out", "fox", *answer.split())
+    for words in ("102", "0101", "102 --for=Benny"):
+        assert "Addy is unclear" in export.run("assign", "out", "fox", *words.split())
     assert "questions" not in export.run("assign", "out", "fox", "0101", "--for=Addy")
     export.write(METADATA, entry(2001, CY.replace("Fox", "M. Fox") + NICKNAMES))
     export.grade()
     assert len(export.upload()) == 3
     export.write(METADATA, entry(102, CY.replace("Fox", "M. Fox"), LATER))
     export.grade()
-    export.run("accept", "out", "--listed")  # the lower score
-    assert export.upload() == {"Cý Fox": "0"}
+    assert corrected_upload(export) == {"Cý Fox": "0"}
 
 
 def test_assign_answers_and_corrects_the_question_about_one_submitter(export):
@@ -204,12 +207,12 @@ def test_assign_answers_and_corrects_the_question_about_one_submitter(export):
     assert export.upload().keys() == {"Ada Bos", "Ben Eng", "Cý Fox"}
 
 
-@pytest.mark.parametrize(("answer", "has_score"), [("nobody", False), ("0101", True)])
-def test_member_who_leaves_keeps_the_score_only_through_a_second_account(export, answer, has_score):
+@pytest.mark.parametrize(("student", "has_score"), [("nobody", False), ("0101", True)])
+def test_member_who_leaves_keeps_the_score_only_through_a_second_account(export, student, has_score):
     unknown = "  - :name: Addy\n"
     export.write(METADATA, entry(2001, ADA + CY + unknown))
     export.grade("--roster=class.csv")
-    export.run("assign", "out", "fox", answer)
+    export.run("assign", "out", "fox", student)
     export.write(METADATA, entry(2001, CY + unknown))
     assert "questions" not in export.grade()
     assert ("Ada Bos" in export.upload()) == has_score
@@ -222,30 +225,29 @@ def test_assign_outlasts_a_new_address(export, number, points):
     export.run("assign", "out", "ada", "102")
     export.write(METADATA, entry(number, ADA.replace("ada@", "abos@"), LATER))
     export.grade()
-    export.run("accept", "out", "--listed")  # a lower score
-    assert export.upload() == {"Ben Eng": points}
+    assert corrected_upload(export) == {"Ben Eng": points}
 
 
 @pytest.mark.parametrize(
-    ("answer", "points"), [("accept out fox", "10"), ("regrade out fox --file in/submission_102", "0")]
+    ("purpose", "points", "repeated"),
+    [("If the student has activated", "10", ["b"]), ("To grade the other attempt", "0", ["in", "b"])],
 )
-def test_staff_decides_if_a_newer_export_has_an_earlier_attempt(export, answer, points):
+def test_staff_decides_if_a_newer_export_has_an_earlier_attempt(export, purpose, points, repeated):
     """The student may have activated it again, or somebody has copied an old export."""
     export.grade("--roster=class.csv")
     for printed in (grade_earlier_attempt(export, entry(2001, ADA)), export.run("return", "out")):
-        assert "Cý_Fox has no score yet: in/submission_102 differs from the graded b/submission_7" in printed
-        assert "Cý Fox" not in export.upload()
-    assert "questions" not in export.follow(answer)
-    for folder in ("in", "b"):
+        assert "Cý_Fox has no score yet: the export b goes back to other attempts than the export before it" in printed
+    assert "Cý Fox" not in corrected_upload(export)
+    assert "questions" not in answer(export, purpose)
+    for folder in repeated:
         export.grade(files=f"{folder}/*")
         assert export.upload()["Cý Fox"] == points
 
 
-def test_export_that_is_passed_later_but_is_older_changes_no_score(export):
+def test_old_export_that_is_taken_back_changes_no_score(export):
     export.grade("--roster=class.csv")
-    export.write("b/submission_7/raft.py", PASSES, hours_ago=5)
-    export.write("b/submission_metadata.yml", entry(7, CY, EARLY), hours_ago=5)
-    assert "questions" not in export.grade(files="b/*")
+    assert "Cý_Fox has no score yet" in grade_earlier_attempt(export)
+    assert "questions" not in answer(export, "If it is an old export")
     assert export.upload()["Cý Fox"] == "0"
 
 
@@ -254,8 +256,8 @@ def test_fresh_copy_of_a_replaced_export_lowers_no_score_unasked(export):
     grade_earlier_attempt(export, entry(2002, ADA + BEN, LATER))
     export.run("accept", "out", "fox")
     shutil.copytree("in", "b", copy_function=shutil.copyfile, dirs_exist_ok=True)
-    assert "Cý Fox has no score yet" in export.grade(files="b/*")
-    assert "Cý Fox" not in export.upload()
+    assert "Cý_Fox has no score yet" in export.grade(files="b/*")
+    assert "Cý Fox" not in corrected_upload(export)
 
 
 def test_exports_of_different_sections_need_no_order(export):
@@ -280,7 +282,7 @@ def test_assign_ends_if_a_student_with_the_same_placeholder_id_takes_over(export
     export.run("assign", "out", "ada", "Ben Eng")
     export.write(METADATA, entry(2001, CY.replace("103", "none")))
     export.grade()
-    assert export.upload() == {"Cý Fox": "10"}
+    assert corrected_upload(export) == {"Cý Fox": "10"}
 
 
 def grade_earlier_attempt(export, other_entries=""):
@@ -294,14 +296,14 @@ def test_old_export_does_not_win_because_the_graded_files_are_gone(export):
     export.grade("--roster=class.csv")
     shutil.rmtree("in")
     assert "Cý_Fox has no score yet" in grade_earlier_attempt(export)
-    assert "Cý Fox" not in export.upload()
+    assert "Cý Fox" not in corrected_upload(export)
 
 
 def test_old_export_does_not_undo_remove(export):
     export.grade("--roster=class.csv")
     export.run("remove", "out", "fox")
     grade_earlier_attempt(export)
-    assert "Cý Fox" not in export.upload()
+    assert "Cý Fox" not in corrected_upload(export)
 
 
 def test_student_holds_for_both_attempts_but_lateness_does_not(export):
@@ -309,7 +311,7 @@ def test_student_holds_for_both_attempts_but_lateness_does_not(export):
     export.run("assign", "out", "fox", "0101")
     grade_earlier_attempt(export)
     export.run("accept", "out", "Cý_Fox")
-    assert export.upload() == {"Ada Bos": "10"}
+    assert corrected_upload(export) == {"Ada Bos": "10"}
 
 
 def test_namesake_with_another_id_and_address_is_asked_about(export):
@@ -328,7 +330,8 @@ def test_earlier_attempt_counts_again_if_a_later_export_lists_it(export, folder)
     export.run("accept", "out", "fox")
     assert export.upload()["Cý Fox"] == "10"
     export.grade()
-    assert export.upload()["Cý Fox"] == "10"
+    # If `in` is still the first export, it brings the other attempt back.
+    assert corrected_upload(export).get("Cý Fox") == ("10" if folder == "in" else None)
 
 
 def test_older_attempt_of_a_group_counts_for_its_other_member(export):

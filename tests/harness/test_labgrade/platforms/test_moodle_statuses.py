@@ -12,6 +12,7 @@ import pytest
 from conftest import REPOSITORY
 from labgrade.platforms.moodle_statuses import LANGUAGES
 from labgrade.students.roster import Roster
+from support.course.late_course import answer, corrected_upload
 from support.course.small_course import PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
@@ -119,7 +120,11 @@ def test_extension_and_its_withdrawal_change_the_lateness(course: SmallCourse) -
     grade(course, worksheet(LATE))
     assert "questions" not in pass_list(course, worksheet(f"{IN_TIME} - {EXTENSION}"))
     assert labs_score(course) == "10"
-    assert "the lab's score is 5, but you may have uploaded 10" in pass_list(course, worksheet(LATE))
+    assert "the folder already has this list" in pass_list(course, worksheet(LATE))
+    assert labs_score(course) == "10"
+    answer(course, "If it is current, run")
+    assert "questions" not in pass_list(course, worksheet(LATE))
+    assert labs_score(course) == "5"
     assert "questions" not in pass_list(course, worksheet(f"Reopened - {EXTENSION}", 19))
     assert labs_score(course) == "10"
 
@@ -135,7 +140,8 @@ def test_list_from_before_a_new_file_does_not_settle_its_lateness(course: SmallC
     grade(course, worksheet(IN_TIME))
     set_day(course, 24)
     course.write(FILE, f"{PASSES}# better\n")
-    assert "are newer than the class list" in course.grade("--roster", "class.csv")
+    assert "the worksheet shows no new attempt" in course.grade("--roster", "class.csv")
+    assert labs_score(course) is None
     assert ("questions" in pass_list(course, worksheet(LATE, 24)), labs_score(course)) == (False, "5")
 
 
@@ -144,7 +150,7 @@ def test_lateness_from_the_row_of_another_student_is_dropped(course: SmallCourse
     course.write("class.csv", "Name,Due,Submitted\nAda Bos,2026-12-20,2026-12-21\nBen Eng,2026-12-20,2026-12-20\n")
     course.grade("--roster", "class.csv")
     course.run("assign", "out", "ada", "Ben Eng")
-    assert course.upload() == {"Ben Eng": "10"}
+    assert corrected_upload(course) == {"Ben Eng": "10"}
 
 
 def test_reopened_attempt_of_unknown_lateness_has_no_score(course: SmallCourse) -> None:
@@ -175,7 +181,7 @@ def test_reopened_attempt_needs_no_answer_without_a_penalty(course: SmallCourse)
 
 def test_manual_lists_the_languages() -> None:
     *others, last = LANGUAGES
-    page = " ".join((REPOSITORY / "docs/returning-grades.md").read_text().split())
+    page = " ".join((REPOSITORY / "docs/class-lists.md").read_text().split())
     assert f"{', '.join(others)} and {last}" in page
 
 
@@ -183,15 +189,14 @@ def test_japanese_worksheet_is_read(course: SmallCourse) -> None:
     printed = grade(course, worksheet("下書き (未提出) - 2 時間 遅く提出", header=JAPANESE))
     assert "the status in Moodle's grading worksheet is 'draft'" in printed
     course.run("accept", "out", "ada")
-    assert Path("out/scores.csv").read_text().splitlines()[0].endswith("最終更新日時 (評定)")
     assert score(course) == "5"
+    assert Path("out/scores.csv").read_text().splitlines()[0].endswith("最終更新日時 (評定)")
 
 
 def test_worksheet_in_an_unknown_language_gives_no_upload_until_it_is_explained(course: SmallCourse) -> None:
     printed = grade(course, worksheet("Palautettu - 2 päivää myöhässä", header=FINNISH))
     assert "no column was recognised as 'Status'. It may be 'Koko nimi', 'Tila'" in printed
     assert (course.upload(), list(Path("out/feedback").iterdir())) == ({}, [])
-    assert not Path("out/moodle.csv").exists()
     assert "recognised as 'Name'. It may be 'Koko nimi'" in course.run("return", "out", "--column", "tila=status")
     assert "has unknown statuses: 'Palautettu'" in course.run("return", "out", "--column", "Koko nimi=Name")
     assert score(course) is None
@@ -240,8 +245,7 @@ def test_unknown_titles_of_the_scores_and_the_groups_can_be_explained(course: Sm
 
 
 def test_list_without_a_known_title_can_be_explained(course: SmallCourse) -> None:
-    grade(course, "姓名,得分\nAda Bos,\n", "--column", "姓名=Name", "--column", "得分=Score")
-    course.run("return", "out", "--late", "ada")
+    grade(course, "姓名,得分\nAda Bos,\n", "--column", "姓名=Name", "--column", "得分=Score", "--late", "ada")
     assert Path("out/scores.csv").read_text() == "姓名,得分\nAda Bos,5\n"
 
 

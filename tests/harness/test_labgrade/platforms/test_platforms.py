@@ -19,7 +19,6 @@ from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
 from labgrade.commands import settings
 from labgrade.handout.classroom import make_classroom
-from labgrade.platforms import canvas, moodle
 from labrun.installation.version import RELEASE
 from support import browser
 from support.course.grading import BAD, GOOD, MINE, grades_of
@@ -84,22 +83,32 @@ def rows_of(file: Path) -> list[dict[str, str]]:
     return list(csv.DictReader(file.open(encoding="utf-8-sig", newline="")))
 
 
+def grade_class(folder: Path, policy: Path, class_list: list[str]) -> Path:
+    """Grade the submissions in a folder with the lines of a class list. Return the grades folder."""
+    roster, out = folder.with_name("class.csv"), folder.with_name("out")
+    roster.write_text("\n".join(class_list), encoding="utf-8")
+    options = [f"--out={out}", f"--policy={policy}", f"--roster={roster}", "--seed=1"]
+    assert main(["grade", *map(str, folder.iterdir()), *options]) == 0
+    return out
+
+
 @pytest.mark.quick
 def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch, except_for=HOSTILE)
-    folder, out = tmp_path / "in", tmp_path / "out"
+    folder = tmp_path / "in"
     folder.mkdir()
     for number, (student, id) in enumerate(CLASS):
         hand_in(folder, f"{student}_{id}_assignsubmission_file_", number)
-    assert main(["grade", *map(str, folder.iterdir()), "--out", str(out), "--policy", str(policy), "--seed", "1"]) == 0
-    rows = rows_of(out / "moodle.csv")
-    assert tuple(rows[0]) == moodle.COLUMNS
+    titles = "Identifier,Full name,Status,Grade,Maximum grade,Last modified (submission),Last modified (grade)"
+    worksheet = [f"Participant {id},{name},Submitted for grading,,20,4 December 2026 9:15,-" for name, id in CLASS]
+    out = grade_class(folder, policy, [titles, *worksheet])
+    rows = rows_of(out / "scores.csv")
+    assert tuple(rows[0]) == ("Identifier", "Full name", "Grade", "Last modified (grade)")
     assert [tuple(row.values()) for row in sorted(rows, key=lambda row: row["Identifier"])] == [
         (f"Participant {id}", student, f"{expected(n, late=False):g}", "-")
         for n, (student, id) in enumerate(CLASS)
         if has_raft(n)
     ]
-    assert not (out / "canvas.csv").exists()
     grades = rows_of(out / "grades.csv")
     assert [row["TestMine2A passed"] for row in grades if row["score"] == "20"] == ["2"] * 6
     assert [row["paper"] for row in grades].count("") == 10  # of submissions that could not be graded
@@ -110,15 +119,16 @@ def test_moodle_class_is_graded_and_exported(tmp_path: Path, policy: Path, monke
 @pytest.mark.quick
 def test_canvas_class_is_graded_and_exported(tmp_path: Path, policy: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     judge_at_once(monkeypatch)
-    folder, out = tmp_path / "in", tmp_path / "out"
+    folder = tmp_path / "in"
     folder.mkdir()
     for number, (student, id) in enumerate(CLASS):
         late = "_LATE" if number in LATE else ""
         last_first = re.sub(r"\W", "", "".join(reversed(student.split()))).lower()
         hand_in(folder, f"{last_first}{late}_{id}_{90000 + number}_", number)
-    assert main(["grade", *map(str, folder.iterdir()), "--out", str(out), "--policy", str(policy), "--seed", "1"]) == 0
-    points_possible, *rows = rows_of(out / "canvas.csv")
-    assert tuple(points_possible) == (*canvas.COLUMNS, "Raft (4711)")
+    titles = "Student,ID,SIS User ID,SIS Login ID,Section,Raft (4711)"
+    out = grade_class(folder, policy, [titles, "Points Possible,,,,,20", *(f"{name},{id},,,A," for name, id in CLASS)])
+    points_possible, *rows = rows_of(out / "scores.csv")
+    assert ",".join(points_possible) == titles
     assert (points_possible["Student"].strip(), points_possible["Raft (4711)"]) == ("Points Possible", "20")
     scores = {row["ID"]: float(row["Raft (4711)"]) for row in rows}
     assert scores == {str(id): expected(n, n in LATE) for n, (_, id) in enumerate(CLASS) if has_raft(n)}
@@ -179,7 +189,8 @@ def assert_pages_escape_submission_text(out: Path) -> None:
     assert f"judged by lab {RELEASE}+" in told
     essay = next(name for name in everybody if "7001" in name)
     assert "hand in raft.py" in Page(out / essay / "feedback.html").words
-    assert (out / essay / "feedback.txt").read_text().startswith(f"{essay}: no score\n")
+    student = grades_of(out)[essay]["student"]
+    assert (out / essay / "feedback.txt").read_text().startswith(f"{essay} ({student}): no score\n")
 
 
 def assert_anonymous_pages_contain_no_names(out: Path) -> None:

@@ -3,6 +3,7 @@
 import pytest
 
 from labgrade.submissions.export_names import parse_name
+from support.course.late_course import corrected_upload
 from support.course.small_course import FAILS, PASSES
 from support.course.small_course import course as course
 
@@ -77,4 +78,4 @@ def test_files_of_classroom_50_are_no_work_of_a_student(course):
     for name in ("result.json", "results.json"):
         course.write(f"in/ds-raft-abos/{name}", "{}")
     course.grade()
-    assert course.upload() == {"1": "5", "2": "0"}
+    assert corrected_upload(course) == {"1": "5", "2": "0"}

@@ -36,7 +36,7 @@ def test_only_backups_beside_lost_points_cause_questions_in_a_class(course):
     assert withheld(course) == re.search("`labgrade accept out (.*?)`", printed)[1].split() == ["s00", "s12", "s24"]
     assert "nothing to accept" in course.run("accept", "out", "s03", status=2)
     assert "s12, s24 have no score yet" in course.run("accept", "out", "s00")
-    course.run("accept", "out", "--all")
+    answer(course, "To confirm this")
     assert "question" not in course.grade()
     course.write("in/s12/raft_old.py", PASSES)
     course.grade()
@@ -106,17 +106,17 @@ def test_choice_of_a_raft_keeps_the_other_piece_of_the_losing_upload(course, mon
     folder(Path("in"), {"ada_12_9001_lab.zip": archive, "ada_12_9002_final.py": PASSES})
     course.grade()
     course.run("regrade", "out", "ada", "--file=final.py")
-    assert course.upload("canvas.csv") == {"ada": "10"}
+    assert course.scores() == {"ada_12": 10}
 
 
-def test_accepting_all_files_counts_no_draft_and_a_choice_keeps_an_accepted_draft(course):
+def test_accepting_the_listed_grades_counts_no_draft_and_a_choice_keeps_an_accepted_draft(course):
     course.write(
         "class.csv",
         "Identifier,Full name,Status,Grade,Maximum grade\nParticipant 12,Ada Bos,Draft (not submitted),,10\n",
     )
     folder(Path("in/Ada Bos_12_assignsubmission_file"), {"raft.py": FAILS, "final.py": PASSES})
     course.grade("--roster=class.csv")
-    assert "is 'draft'" in course.run("accept", "out", "--all")
+    assert "is 'draft'" in course.run("accept", "out", "--listed")
     assert "left out: final.py\n    To confirm" in course.run("accept", "out", "ada")
     assert "question" not in course.run("regrade", "out", "ada", "--file=final.py")
 

@@ -1,5 +1,7 @@
 """Which source decides the lateness of the graded files: the staff, the platform, or the dates in several lists."""
 
+import re
+import shutil
 from pathlib import Path
 
 import pytest
@@ -12,6 +14,7 @@ from support.course.late_course import (
     WORKSHEET,
     answer,
     assert_outcome,
+    corrected_upload,
     export_from_gradescope,
     grade_with,
     hours_late,
@@ -20,7 +23,7 @@ from support.course.late_course import (
     set_policy,
 )
 from support.course.late_course import daily as daily
-from support.course.small_course import FAILS, PASSES, POLICY
+from support.course.small_course import FAILS, PASSES, POLICY, read_scores
 from support.course.small_course import course as course
 
 pytestmark = pytest.mark.quick
@@ -30,6 +33,10 @@ SECOND_DAY = "2026-12-06 05:19:00 Z"  # 24 hours and 20 minutes late
 NEWER_ATTEMPT, OLD_LIST = "an attempt that is newer than the files", "the files are newer than the class list"
 EXTENSIONS = "Name,Extension"
 TABLE = "Name,SID,Total Score,Submission ID,Submission Time,Lateness (H:M:S)"  # Gradescope's
+NO_TIME = "nothing shows when these files were handed in"
+UNSEEN_EXTENSIONS = "Gradescope's export does not show extensions"
+NOBODY_ON_TIME = "nobody has handed in by the policy's `due`"
+NO_EXTENSIONS = "If nobody else has an extension"
 ON_TIME, LATE = "bosada_11_5001_raft.py", "bosada_LATE_11_5001_raft.py"
 
 # --- Gradescope ---
@@ -52,6 +59,8 @@ def test_gradescopes_time_needs_only_the_policy(daily, table, time, due, expecte
     export_from_gradescope(daily, f"2026-12-{time} Z")
     set_policy(daily, due)
     grade_with(daily, table)
+    if expected in (5, 9):
+        answer(daily, NO_EXTENSIONS)
     assert_outcome(daily, expected)
 
 
@@ -69,7 +78,7 @@ def test_second_submission_on_gradescope_is_late_only_with_other_files(daily, co
 def test_gradescopes_time_counts_before_the_times_in_the_staffs_list(daily):
     export_from_gradescope(daily, SECOND_DAY)
     for time in "2026-12-01 10:00", "2026-12-09 10:00":
-        grade_with(daily, "Name,Submitted", f"Ada Bos,{time}")
+        grade_with(daily, "Name,Submitted,Extension", f"Ada Bos,{time},")
         assert outcome(daily) == 7
 
 
@@ -80,7 +89,8 @@ def test_moved_deadline_changes_the_score_and_the_feedback(daily):
     assert daily.upload() == {"Ada Bos": "10"}
     set_policy(daily)
     grade_with(daily, GRADEBOOK)
-    daily.run("accept", "out", "ada")  # the higher score may have been uploaded
+    answer(daily, NO_EXTENSIONS)
+    answer(daily, "To upload the lab's score")  # the higher score may have been uploaded
     line = f"1 day and 20 minutes late: 3 points are lost (30%). The deadline was {DUE_IN_WORDS}"
     assert line in daily.run("explain", "out", "ada")
     assert line in Path("out/feedback/Ada_Bos.html").read_text()
@@ -121,7 +131,7 @@ def test_extension_covers_a_new_partner_and_the_staff_is_told(daily):
         (7, "24:01:00", "", 7),
         (7, "72:00:00", DUE, 7),
         (7, "1:30:00 AM", "", "how late the work is"),
-        (8, "00:00:00", DUE, 7),  # another attempt
+        (8, "00:00:00", DUE, UNSEEN_EXTENSIONS),  # another attempt
     ],
 )
 def test_gradescopes_table_gives_only_its_delays(daily, number, delay, due, expected):
@@ -135,6 +145,8 @@ def test_gradescopes_table_gives_only_its_delays(daily, number, delay, due, expe
 def test_gradescopes_table_does_not_replace_the_gradebook(daily):
     export_from_gradescope(daily, SECOND_DAY)
     grade_with(daily, GRADEBOOK)
+    answer(daily, NO_EXTENSIONS)
+    assert daily.upload() == {"Ada Bos": "7"}
     grade_with(daily, GRADEBOOK + "7")
     assert "questions" not in grade_with(daily, TABLE, "Ada Bos,9000,,7,2026-12-06 00:19:00 -0500,00:00:00")
     assert Path("out/scores.csv").read_text().splitlines() == (GRADEBOOK + "10").splitlines()
@@ -262,7 +274,7 @@ def test_repair_of_a_marked_file_gets_the_extension_of_its_upload(canvas):
     for folder, file, code in ("first", LATE, FAILS), ("first", LATE, PASSES), ("second", ON_TIME, FAILS):
         canvas.write(f"{folder}/{file}", code)
         canvas.grade(files=f"{folder}/*")
-    answer(canvas, "To count the graded files")
+    answer(canvas, "If it is an old download")
     assert outcome(canvas) == 10
 
 
@@ -327,9 +339,11 @@ def test_list_that_the_staff_has_edited_elsewhere_does_not_describe_new_files(pu
 
 def test_first_files_get_their_time_from_a_much_older_list(daily):
     daily.write("in/ada.py", PASSES)
-    daily.write("class.csv", "Name,Submitted\nAda,2026-12-06 01:59", hours_ago=72)
-    daily.grade("--roster=class.csv")
-    assert outcome(daily) == 7
+    daily.write("early/ben.py", FAILS)
+    grade_with(daily, "Name,Submitted", "Ada,2026-12-06 01:59", "Ben,2026-12-04 10:00", files="early/*")
+    set_clock(daily, "2026-12-31 12:00")
+    daily.grade()
+    assert daily.scores() == {"ada": 7, "ben": 0}
 
 
 def test_earlier_files_that_the_staff_chooses_keep_their_time_in_its_list(daily):
@@ -371,19 +385,30 @@ def test_members_delays_are_no_question_if_they_cost_the_same(daily, time, expec
 
 
 @pytest.mark.parametrize("table", ["", "Name\nAda Bos", f"{WORKSHEET}\nParticipant 11,Ada Bos,No submission,,10,-,-"])
-def test_mailed_file_is_on_time_until_the_staff_says_otherwise(course, table):
-    course.write("policy.toml", f'{POLICY}due = "{DUE}"')
+def test_mailed_file_is_on_time_with_a_note_only_if_the_policy_has_no_deadline(course, table):
     course.write("in/Ada Bos.py", PASSES)
     grade_with(course, table)
     assert outcome(course) == 10
     assert "nothing shows a time of submission: Ada_Bos" in course.run("status", "out")
+    course.write("policy.toml", f'{POLICY}due = "{DUE}"')
+    course.grade()
+    assert_outcome(course, NO_TIME)
+    answer(course, "For each late one", HOURS="2")
+    corrected_upload(course)
+    assert outcome(course) == 5
+
+
+def test_note_on_files_without_a_time_has_a_command_for_late_work(course):
+    course.write("in/Ada Bos.py", PASSES)
+    course.grade()
     answer(course, "For late work")
     assert outcome(course) == 5
 
 
-def test_moodles_files_without_a_worksheet_get_a_note(daily):
+def test_moodles_files_without_a_worksheet_have_no_time(daily):
     daily.write(f"in/{MOODLE_FILE}", PASSES)
-    assert "nothing shows a time of submission: Ada_Bos_11" in daily.grade()
+    daily.grade()
+    assert_outcome(daily, NO_TIME)
 
 
 # --- the staff's decisions ---
@@ -442,3 +467,145 @@ def test_new_mailed_file_is_a_question_if_the_earlier_one_was_late(daily):
     daily.write("in/ada.py", BETTER)
     daily.grade()
     assert_outcome(daily, "earlier files counted as late")
+
+
+# --- questions for the whole class ---
+
+CLASS = "Name", "Ada", "Ben", "Cy", "Dan"
+IN_TIME = "2026-12-04 12:00:00 Z"
+
+
+def assert_asked_once(course, problem, names):
+    """The last output has one question, which withholds the scores and the pages of exactly these submissions."""
+    printed = course.transcript[-1]
+    assert "answer 1 question above" in printed
+    assert re.findall(f"\n  (.*) ha(?:s|ve) no score yet: .*{re.escape(problem)}", printed) == [", ".join(names)]
+    assert [name for name, score in course.scores().items() if score is None] == names
+    assert not any(Path(f"out/feedback/{name}.html").exists() for name in names)
+
+
+def push(course, *names, code=PASSES):
+    for name in names:
+        course.write(f"in/{name}/raft.py", f"{code}# {name}")
+
+
+def export_class(course, **times):
+    """Write Gradescope's export. A student's files and their number change with her time."""
+    shutil.rmtree("in", ignore_errors=True)
+    entries = []
+    for name, time in times.items():
+        folder = f"submission_{CLASS.index(name)}{time[8:10]}"
+        course.write(f"in/{folder}/raft.py", f"{PASSES}# {name} {time}")
+        entries.append(f"{folder}:\n  :submitters:\n  - :name: {name}\n  :created_at: {time}\n")
+    course.write("in/submission_metadata.yml", "".join(entries))
+
+
+def test_files_without_a_time_are_one_question_until_new_files_come(daily):
+    push(daily, "ada", "ben", "cy")
+    grade_with(daily, *CLASS)
+    assert_asked_once(daily, NO_TIME, ["ada", "ben", "cy"])
+    assert daily.upload() == {}
+    answer(daily, "For each late one", NAME="cy", HOURS="30")
+    assert_asked_once(daily, NO_TIME, ["ada", "ben"])
+    assert "questions" not in answer(daily, "To count all others as on time")
+    assert daily.upload() == {"Ada": "10", "Ben": "10", "Cy": "7"}
+
+    shutil.copytree("in", "copy")
+    assert "questions" not in daily.grade(files="copy/*")
+    push(daily, "ben", "dan", code=BETTER)
+    daily.grade()
+    assert_asked_once(daily, NO_TIME, ["ben", "dan"])
+    answer(daily, "To count all others as on time")
+    assert daily.scores() == {"ada": 10, "ben": 10, "cy": 7, "dan": 10}
+
+
+@pytest.mark.parametrize(
+    ("policy", "code", "score"),
+    [
+        (POLICY, PASSES, 10),
+        (f'{POLICY.replace("0.5", "0")}due = "{DUE}"', PASSES, 10),
+        (f'{POLICY}due = "{DUE}"', FAILS, 0),
+    ],
+    ids=["no deadline", "no penalty", "no points"],
+)
+def test_files_without_a_time_are_no_question_if_lateness_costs_nothing(course, policy, code, score):
+    course.write("policy.toml", policy)
+    push(course, "ada", "ben", code=code)
+    assert "questions" not in grade_with(course, *CLASS)
+    assert course.scores() == {"ada": score, "ben": score}
+
+
+def test_late_work_on_gradescope_is_one_question_until_new_files_come(daily):
+    export_class(daily, Ada=IN_TIME, Ben=SECOND_DAY, Cy=SECOND_DAY, Dan=SECOND_DAY)
+    grade_with(daily, *CLASS)
+    assert_asked_once(daily, UNSEEN_EXTENSIONS, ["Ben", "Cy", "Dan"])
+    assert daily.upload() == {"Ada": "10"}
+    answer(daily, "To grant one", STUDENT="Dan", DATE="2026-12-07")
+    assert_asked_once(daily, UNSEEN_EXTENSIONS, ["Ben", "Cy"])
+    assert "questions" not in answer(daily, NO_EXTENSIONS)
+    assert daily.upload() == {"Ada": "10", "Ben": "7", "Cy": "7", "Dan": "10"}
+
+    assert "questions" not in daily.grade()
+    export_class(daily, Ada=IN_TIME, Ben=SECOND_DAY, Cy="2026-12-07 20:00:00 Z", Dan=SECOND_DAY)
+    daily.grade()
+    assert_asked_once(daily, UNSEEN_EXTENSIONS, ["Cy"])
+    answer(daily, NO_EXTENSIONS)
+    answer(daily, "To upload the lab's score")  # it is lower than the last one
+    assert daily.scores() == {"Ada": 10, "Ben": 7, "Cy": 5, "Dan": 10}
+
+
+@pytest.mark.parametrize(
+    ("time", "penalty", "table", "score"),
+    [
+        (IN_TIME, "0.5", "Name\nAda\nBen", 10),
+        (SECOND_DAY, "0", "Name\nAda\nBen", 10),
+        (SECOND_DAY, "0.5", f"{EXTENSIONS}\nAda,\nBen,", 5),
+        (SECOND_DAY, "0.5", f"{TABLE}\nAda,1,,104,{IN_TIME},00:00:00\nBen,2,,206,{SECOND_DAY},24:20:00", 5),
+    ],
+    ids=["on time", "no penalty", "a column for extensions", "Gradescope's table"],
+)
+def test_gradescopes_export_is_no_question_if_no_unseen_extension_can_matter(course, time, penalty, table, score):
+    course.write("policy.toml", f'{POLICY.replace("0.5", penalty)}due = "{DUE}"')
+    export_class(course, Ada=IN_TIME, Ben=time)
+    assert "questions" not in grade_with(course, table)
+    assert course.scores() == {"Ada": 10, "Ben": score}
+
+
+def grade_with_times(course, *times):
+    """Grade a passing Raft for each of the first students of the class."""
+    names = CLASS[1 : 1 + len(times)]
+    push(course, *map(str.lower, names))
+    return grade_with(course, "Name,Submitted", *(f"{name},{time}" for name, time in zip(names, times, strict=True)))
+
+
+def test_deadline_that_nobody_has_met_is_one_question_until_it_changes(daily):
+    grade_with_times(daily, SECOND_DAY, SECOND_DAY)
+    assert_asked_once(daily, NOBODY_ON_TIME, ["ada", "ben"])
+    assert DUE_IN_WORDS in daily.transcript[-1]
+    assert daily.upload() == {}
+    assert "questions" not in answer(daily, "If it is right")
+    assert daily.upload() == {"Ada": "7", "Ben": "7"}
+
+    assert "questions" not in grade_with_times(daily, SECOND_DAY, SECOND_DAY, SECOND_DAY)  # the deadline stays right
+    set_policy(daily, "2026-12-05 23:59 -05:00")
+    daily.grade()
+    assert_asked_once(daily, NOBODY_ON_TIME, ["ada", "ben", "cy"])
+
+
+def test_deadline_of_another_assignment_is_corrected_by_one_command(daily):
+    set_policy(daily, "2026-11-06 23:59 -05:00")
+    grade_with_times(daily, IN_TIME, SECOND_DAY)
+    assert_asked_once(daily, NOBODY_ON_TIME, ["ada", "ben"])
+    set_policy(daily)
+    assert "questions" not in answer(daily, "If it is wrong", POLICY="policy.toml")
+    assert read_scores() == {"Ada": "10", "Ben": "7"}
+
+
+@pytest.mark.parametrize(
+    ("times", "scores"),
+    [((IN_TIME, SECOND_DAY, SECOND_DAY), [10, 7, 7]), ((SECOND_DAY,), [7])],
+    ids=["one student is on time", "a single submission"],
+)
+def test_deadline_is_no_question_unless_several_students_and_all_of_them_have_missed_it(daily, times, scores):
+    assert "questions" not in grade_with_times(daily, *times)
+    assert list(daily.scores().values()) == scores

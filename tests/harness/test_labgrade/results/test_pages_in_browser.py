@@ -255,18 +255,19 @@ Jürgen Müller,,,100
 Ben Jackson,,95,100
 Cy Fox,,12,100
 Dan O'Neil,,,100
-Eve Sim,,,100
+Eve Sim,blue,,100
 Fay Orr,,,100
 Gus Roe,red,3,100
 Hal Tan,red,,100
 Ida Low,,,100
+Jo Pak,blue,,100
 """
 PASSED_TESTS = {
     "ada_bos": [ONE, TWO, SECRET],
     "jurgen_muller": [ONE, TWO],  # is late, and loses half
     "ben_jackson": [],  # the staff keeps his 95
     "cy_fox": [ONE],  # the gradebook's 12 is in question
-    "eve_sim": [ONE],  # is removed
+    "eve_sim": [ONE],  # is removed, and has a partner
     "red": [ONE, TWO],  # the grade of one member is in question
     "ida_low": [TWO],  # hands in other files after a decision
 }
@@ -317,7 +318,7 @@ def graded(tmp_path_factory: pytest.TempPathFactory) -> Path:
         for name, tests in PASSED_TESTS.items():
             course.write(f"in/{name}.py", f"def Make(*a):\n    return {tests}  # {name}\n")
         course.write("in/dan_oneil.py", "")
-        course.grade("--roster=class.csv")
+        course.grade("--roster=class.csv", "--column=Group=Group")
         course.run("return", "out", "--late", "ida_low=5", "--late", "ada_bos=3", "--late", "jurgen_muller=2")
         course.run("return", "out", "--on-time", "ada_bos")
         course.write("in/ida_low.py", PASSES.replace("RequestVote", f"{ONE} {SECRET}"))
@@ -462,9 +463,9 @@ def test_command_to_undo_a_decision_has_its_folder(chromium: Browser, graded: Pa
     assert "and run labgrade return out." in section(chromium.open(graded / INDEX, says=False), "Decisions")
 
 
-def test_removed_submission_is_not_listed_as_missing(chromium: Browser, graded: Path) -> None:
+def test_students_of_a_removed_submission_are_not_listed_as_missing(chromium: Browser, graded: Path) -> None:
     page = chromium.open(graded / INDEX, says=False)
-    assert section(page, "Removed by the staff") == "eve_sim (Eve Sim)"
+    assert section(page, "Removed by the staff") == "eve_sim (Eve Sim, Jo Pak)"
     assert section(page, "Handed in nothing") == "Fay Orr"
 
 

@@ -136,10 +136,11 @@ def test_deleting_a_decision_undoes_it(course):
     assert (course.scores(), course.decisions()) == ({"ada": 10}, [])
 
 
-@pytest.mark.parametrize("name", ["grading.json", "inputs.json"])
+@pytest.mark.parametrize("name", ["grading.json", "inputs/*.json"])
 @pytest.mark.parametrize("text", ["", "[]", '{"format": 2, "policy": 1, "submissions": 1}'])
 def test_damaged_input_is_reported(course, name, text):
     course.write("in/ada.py", PASSES)
     course.grade()
-    course.write(f"out/{name}", text)
-    assert f"{name} is damaged" in course.run("return", "out", status=2)
+    (file,) = Path("out").glob(name)
+    file.write_text(text)
+    assert f"{file.name} is damaged" in course.run("return", "out", status=2)

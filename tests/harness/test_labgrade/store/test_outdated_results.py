@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from labgrade.submissions.installed_packages import installed_modules
+from support.course.late_course import corrected_upload
 from support.course.small_course import FAILS, PASSES, POLICY, SmallCourse
 from support.course.small_course import course as course
 
@@ -43,13 +44,13 @@ def test_extension_reaches_a_submission_that_grade_does_not_name(graded: SmallCo
 
 def test_decision_about_lateness_overrides_the_class_list(graded: SmallCourse) -> None:
     graded.grade("--late", "1002")
-    assert graded.upload() == {"Ada Bos": "5", "Ben Eng": "5"}
+    assert corrected_upload(graded) == {"Ada Bos": "5", "Ben Eng": "5"}
     graded.run("return", "out", "--late", "ada", "--on-time", "BEN ENG")
-    assert graded.upload() == {"Ada Bos": "5", "Ben Eng": "10"}
+    assert corrected_upload(graded) == {"Ada Bos": "5", "Ben Eng": "10"}
     graded.run("return", "out", "--roster", "extended.csv")  # a later extension ends --late
-    assert graded.upload() == {"Ada Bos": "10", "Ben Eng": "10"}
+    assert corrected_upload(graded) == {"Ada Bos": "10", "Ben Eng": "10"}
     graded.run("return", "out", "--late", "ada")
-    assert graded.upload() == {"Ada Bos": "5", "Ben Eng": "10"}
+    assert corrected_upload(graded) == {"Ada Bos": "5", "Ben Eng": "10"}
 
 
 def test_resubmission_asks_for_a_newer_class_list(graded: SmallCourse) -> None:
@@ -98,7 +99,7 @@ def test_files_that_one_download_has_on_time_stay_on_time(course: SmallCourse, i
     assert "left out" not in course.grade(files="other/*")
     assert course.upload() == {"Ada Bos": "10"}
     course.run("return", "out", "--late=ada")
-    assert course.upload() == {"Ada Bos": "5"}
+    assert corrected_upload(course) == {"Ada Bos": "5"}
 
 
 def test_corrected_class_list_moves_a_score(course: SmallCourse) -> None:
@@ -107,7 +108,7 @@ def test_corrected_class_list_moves_a_score(course: SmallCourse) -> None:
     course.grade("--roster", "class.csv")
     course.write("class.csv", "Name,ID\nAda Bos,1002\nBen Eng,1001\n")
     course.run("return", "out", "--roster", "class.csv")
-    assert course.upload() == {"Ben Eng": "10"}
+    assert corrected_upload(course) == {"Ben Eng": "10"}
     assert course.grades()["1001"]["student"] == "Ben Eng"
     assert "Ada" not in Path("out/feedback/1001.html").read_text()
 
@@ -129,7 +130,7 @@ def test_score_waits_for_a_hunt_that_may_cost_points(graded: SmallCourse) -> Non
     settings["policy"] |= {"hunt": 5, "hunt_cost": 0.5}
     Path("out/grading.json").write_text(json.dumps(settings))
     assert "ada_bos, ben_eng have no score yet: trials are missing" in graded.run("return", "out")
-    assert graded.upload() == {}
+    assert corrected_upload(graded) == {}
 
 
 @pytest.fixture
@@ -187,11 +188,10 @@ def test_regrade_runs_one_submission_again(graded: SmallCourse) -> None:
 def test_removed_submission_stays_out(graded: SmallCourse, comes_back_by: str) -> None:
     printed = graded.run("remove", "out", "1002")
     assert "removed ben_eng from the results" in printed
-    assert "without a submission" not in printed  # an answer prints only its changes
-    assert "1 student without a submission:\n  Ben Eng" in graded.run("return", "out")
+    assert "without a submission" not in printed + graded.run("return", "out")  # Ben has handed in
     graded.grade()
     assert graded.decisions() == [("Ben Eng", "removed")]
-    assert (graded.upload(), list(graded.scores())) == ({"Ada Bos": "5"}, ["ada_bos"])
+    assert (corrected_upload(graded), list(graded.scores())) == ({"Ada Bos": "5"}, ["ada_bos"])
     assert "1 of 1 submissions" in graded.run("status", "out")
     assert "no submission would be left" in graded.run("remove", "out", "ada", status=2)
     if comes_back_by == "regrade":
@@ -200,7 +200,7 @@ def test_removed_submission_stays_out(graded: SmallCourse, comes_back_by: str) -
         graded.write("in/ben_eng.py", f"{PASSES}# better\n")
         graded.write("class.csv", DUE.format("").replace("12-19", "12-20"))
         graded.grade("--roster", "class.csv")
-    assert graded.upload() == {"Ada Bos": "5", "Ben Eng": "10"}
+    assert corrected_upload(graded) == {"Ada Bos": "5", "Ben Eng": "10"}
 
 
 def test_nobody_gets_a_contested_score_until_it_is_assigned(course: SmallCourse) -> None:
@@ -210,7 +210,6 @@ def test_nobody_gets_a_contested_score_until_it_is_assigned(course: SmallCourse)
     assert "'engben' matches Ben Eng (row 3), but '1001' matches Ada Bos (row 2)" in printed
     assert "without a submission" not in printed
     assert course.upload() == {}
-    assert not Path("out/canvas.csv").exists()
     assert "Eve matches nobody in the class list" in course.run("assign", "out", "engben", "Eve", status=2)
     course.run("assign", "out", "engben", "1002")
     assert "1 student without a submission:\n  Ada Bos" in course.grade()

@@ -46,10 +46,10 @@ def test_each_student_gets_the_right_score_or_a_question(
     if not truth.has_own_list:
         options = [*options, "--column=Group=Group"]
     printed = course.grade("--roster", "class.csv", *options, files=files)
-    assert_right_or_asked(truth, printed, course)
+    scores = assert_right_or_asked(truth, printed, course)
     if truth.has_worksheet:
         not_handed_in = [x.id for work in truth.works if work.status != "submitted" for x in work.people]
-        assert not uploaded(truth).keys() & not_handed_in
+        assert not scores.keys() & not_handed_in
     if forgets_groups:
         printed = course.run("return", "out", *groups)
         assert_right_or_asked(truth, printed, course)
@@ -107,8 +107,9 @@ def answer_all(truth: RandomCourse, printed: str, course: SmallCourse, files: st
         assert_right_or_asked(truth, printed, course)
     reopened = {x.id for work in truth.works if is_reopened(work, truth) for x in work.people}
     drafts = {x.id for work in truth.works if work.status == "draft" for x in work.people}
-    reopened -= drafts & uploaded(truth).keys()  # the staff has accepted them
-    assert uploaded(truth) == {id: score for id, score in truth.scores().items() if id not in reopened}, printed
+    scores = uploaded(truth, course)
+    reopened -= drafts & scores.keys()  # the staff has accepted them
+    assert scores == {id: score for id, score in truth.scores().items() if id not in reopened}, printed
 
 
 def is_reopened(work: Work, truth: RandomCourse) -> bool:
@@ -121,14 +122,18 @@ def is_named_like_its_sender(work: Work) -> bool:
     return work.sender.name == "Ada Bos" and "Bos" in work.sender.group
 
 
-def uploaded(truth: RandomCourse) -> dict[str, float]:
+def uploaded(truth: RandomCourse, course: SmallCourse) -> dict[str, float]:
     """The scores by the students' IDs. An upload to Moodle has the identifiers, and perhaps no IDs."""
-    titles, *rows = csv.reader(Path("out/scores.csv").read_text().splitlines())
-    if truth.has_worksheet:
-        ids = {f"{truth.language.participant}{x.number}": x.id for x in truth.people}
-        return {ids[row[0]]: float(row[titles.index(truth.language.titles["Score"])]) for row in rows}
-    id_column = titles.index("SIS User ID")
-    return {row[id_column]: float(row[-1]) for row in rows if row[id_column]}
+    ids = {f"{truth.language.participant}{x.number}": x.id for x in truth.people}
+    scores = {}
+    for file in course.files_to_import():
+        titles, *rows = csv.reader(file.read_text().splitlines())
+        if truth.has_worksheet:
+            scores |= {ids[row[0]]: float(row[titles.index(truth.language.titles["Score"])]) for row in rows}
+        else:
+            id_column = titles.index("SIS User ID")
+            scores |= {row[id_column]: float(row[-1]) for row in rows if row[id_column]}
+    return scores
 
 
 def section(printed: str, title: str) -> str:
@@ -144,8 +149,9 @@ def work_of(truth: RandomCourse, course: SmallCourse) -> dict[str, Work]:
     }
 
 
-def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse) -> None:
-    right, scores = truth.scores(), uploaded(truth)
+def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse) -> dict[str, float]:
+    """Return the scores that the staff would import now."""
+    right, scores = truth.scores(), uploaded(truth, course)
     assert scores.items() <= right.items(), printed
     asked, shared = section(printed, "questions"), section(printed, PARTNERS)
     asked += "".join(re.findall(".*If it is named after a group", printed))  # only its partners have no score yet
@@ -158,6 +164,7 @@ def assert_right_or_asked(truth: RandomCourse, printed: str, course: SmallCourse
             )
         for partner in (x for x in work.people if x.name != work.sender.name and x.id in scores):
             assert truth.listed_name(partner) in shared or truth.platform == "gradescope", printed  # it names all
+    return scores
 
 
 def answer(truth: RandomCourse, printed: str, course: SmallCourse) -> list[str]:

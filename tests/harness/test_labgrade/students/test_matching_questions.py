@@ -10,6 +10,7 @@ import pytest
 
 from labgrade.students.no_group import means_no_group
 from labgrade.submissions.submission import look, take
+from support.course.late_course import corrected_upload
 from support.course.small_course import FAILS, PASSES, SmallCourse
 from support.course.small_course import course as course
 
@@ -65,11 +66,11 @@ def test_name_with_two_readings_has_no_score_until_one_is_chosen(course: SmallCo
     course.write("in/team_12_20101_880001_raft.py", PASSES)
     printed = course.grade()
     assert "may be from Canvas's user 12 ('team') or from Canvas's user 20101 ('team_12')" in printed
-    assert not Path("out/canvas.csv").exists()
+    assert list(course.scores().values()) == [None]
     assert "is from the user 12 or 20101: specify one" in course.run("assign", "out", "team_12", "880001", status=2)
     for printed in (course.run(*answer), course.grade()):
         assert "questions" not in printed
-        assert course.upload("scores.csv" if "return" in answer else "canvas.csv", key=1).keys() <= {"20101", "20102"}
+        assert course.upload(key=1) == ({"20101": "100", "20102": "100"} if "return" in answer else {})
         assert course.feedback_zip() == ["team12_20101_880001_feedback.html"]
     assert len(list(Path("out").glob("trials/*/*/*/0*"))) == 1  # no trial ran again
 
@@ -79,7 +80,7 @@ def test_staff_may_correct_its_choice_of_a_reading(course: SmallCourse) -> None:
     course.grade()
     for user in ("20101", "12"):
         course.run("assign", "out", "team_12", user)
-        assert course.upload("canvas.csv", key=1) == {user: "10"}
+        assert [(g["id"], g["score"]) for g in course.grades().values()] == [(user, 10)]
 
 
 def test_readings_with_the_same_number_are_chosen_by_their_names(course: SmallCourse) -> None:
@@ -156,7 +157,7 @@ def test_page_keeps_its_name_after_regrade_with_another_file(course: SmallCourse
     before = course.feedback_zip()
     for command in (["regrade", "out", "bosada", "--file", file], ["regrade", "out", "bosada"], ["return", "out"]):
         course.run(*command)
-        assert (course.feedback_zip(), course.upload("canvas.csv")) == (before, {"bosada": "10"})
+        assert (course.feedback_zip(), course.scores()) == (before, {"bosada_20101": 10})
 
 
 def test_page_does_not_go_to_the_user_of_a_file_that_was_assigned_to_another(course: SmallCourse) -> None:
@@ -165,7 +166,8 @@ def test_page_does_not_go_to_the_user_of_a_file_that_was_assigned_to_another(cou
     course.grade("--roster", "class.csv")
     assert course.feedback_zip()
     course.run("assign", "out", "bosada", "Cy Fox")
-    assert not Path("out/feedback.zip").exists()
+    assert corrected_upload(course) == {"Fox, Cy": "100"}
+    assert course.feedback_zip() == []
 
 
 # -- groups ----------------------------------------------------------------------------------------------------------
@@ -197,7 +199,7 @@ def test_file_that_fits_a_student_and_another_group_is_asked_about(course: Small
     assert "Ada_Bos_70 has no score yet" in course.grade("--roster", "class.csv", "--column=Group=Group")
     for student, expected in ("Ada Bos", {"Ada Bos"}), ("Ben Eng", {"Ben Eng", "Cy Fox"}):
         course.run("assign", "out", "Ada_Bos_70", student)
-        assert course.upload().keys() == expected
+        assert corrected_upload(course).keys() == expected
 
 
 # -- Moodle's worksheet ----------------------------------------------------------------------------------------------
@@ -282,7 +284,9 @@ def test_acceptance_ends_with_another_file_or_status(moodle: SmallCourse) -> Non
 
 @pytest.mark.parametrize("command", ["return", "grade"])
 def test_removed_draft_comes_back_when_it_is_submitted(moodle: SmallCourse, command: str) -> None:
-    pass_worksheet(moodle, DRAFT)
+    shutil.rmtree("out")
+    write_worksheet(moodle, DRAFT)
+    moodle.grade("--roster", "class.csv")
     assert "questions" not in moodle.run("remove", "out", "ada")
     moodle.grade()
     assert list(moodle.scores()) == ["Ben_Eng_71"]
@@ -328,12 +332,12 @@ def test_excused_students_are_named_and_not_reminded(course: SmallCourse) -> Non
 
 def test_unknown_maximum_is_said_before_the_upload(course: SmallCourse) -> None:
     course.write("in/bosada_20101_880001_raft.py", PASSES)
-    assert "upload out/canvas.csv: the assignment must have 10 points in Canvas" in course.grade()
+    assert "to upload the scores, pass a class list" in course.grade()
     course.write("class.csv", re.sub(".*Points Possible.*\n", "", GRADEBOOK))
     printed = course.run("return", "out", "--roster", "class.csv")
     assert "no submission has a score yet: class.csv lacks the assignment's maximum" in printed
-    assert "there is nothing to upload" in printed
-    assert not Path("out/canvas.csv").exists()
+    assert "there is nothing new to upload" in printed
+    assert not Path("out/scores.csv").exists()
     course.write("class.csv", GRADEBOOK)
     printed = course.run("return", "out", "--roster", "class.csv")
     assert course.upload(key=1) == {"20101": "100"}

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
+from support.course.late_course import answer, corrected_upload
 from support.course.small_course import FAILS, PASSES, SmallCourse
 from support.course.small_course import course as course
 
@@ -24,11 +25,10 @@ GROUP_WORK = "--roster=class.csv", "--column=Group=Group"
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9002_raft-1.py"),
         ("in/bosada_12_9001_lab.zip", "in/bosada_LATE_12_9002_lab-1.zip"),
         ("in/bosada_12_9001_raft.py", "in2/bosada_12_9002_my_raft.py"),
-        (f"in2/{ADA}/raft.py", f"in/{ADA}/raft.py"),
     ],
 )
 def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str) -> None:
-    course.write(old, FAILS, hours_ago=5)
+    course.write(old, FAILS)
     course.write(new, PASSES)
     printed = course.grade(files="in*/*")
     is_one_download = old.startswith("in/") and new.startswith("in/")
@@ -39,7 +39,7 @@ def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str)
 
 
 @pytest.mark.parametrize(
-    ("first", "second", "answer"),
+    ("first", "second", "choice"),
     [
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9002_final.py", "final.py"),
         ("in/bosada_12_9001_raft.py", "in/bosada_12_9500_raft.zip", "raft.zip"),
@@ -52,13 +52,13 @@ def test_newer_file_is_graded_and_named(course: SmallCourse, old: str, new: str)
         (f"in/{ADA}/raft.py", f"in2/{ADA}/raft.py", "in2"),
     ],
 )
-def test_person_chooses_if_nothing_tells_the_order(course: SmallCourse, first: str, second: str, answer: str) -> None:
+def test_person_chooses_if_nothing_tells_the_order(course: SmallCourse, first: str, second: str, choice: str) -> None:
     course.write(first, FAILS)
     course.write(second, PASSES)
     assert re.search(r"`labgrade regrade out \S+ --file FILE`", course.grade(files="in*/*"))
-    assert not [*Path("out").glob("[mc]*.csv"), *Path("out").glob("feedback.zip"), *Path("out/feedback").iterdir()]
+    assert (list(course.scores().values()), list(Path("out/feedback").iterdir())) == ([None], [])
     assert "has no such candidate" in course.run("regrade", "out", "12", "--file", "other.py", status=2)
-    course.run("regrade", "out", "12", "--file", answer)
+    course.run("regrade", "out", "12", "--file", choice)
     assert "questions" not in course.grade(files="in*/*")  # the decision is kept
     assert list(course.scores().values()) == [10]
     assert len(course.feedback_zip()) == 1
@@ -69,10 +69,10 @@ def test_raft_that_was_ruled_out_counts_if_it_is_handed_in_again(course: SmallCo
     course.write("in/bosada_12_9002_final.py", PASSES)
     course.grade()
     course.run("regrade", "out", "12", "--file", "raft.py")
-    assert course.upload("canvas.csv") == {"bosada": "0"}
+    assert course.scores() == {"bosada_12": 0}
     course.write("in/bosada_12_9500_raft-1.py", PASSES)
     course.grade()
-    assert course.upload("canvas.csv") == {"bosada": "10"}
+    assert course.scores() == {"bosada_12": 10}
 
 
 @pytest.mark.parametrize(
@@ -89,7 +89,7 @@ def test_other_files_of_an_attempt_are_no_rivals(course: SmallCourse, files: dic
     for number, (name, text) in enumerate(files.items()):
         course.write(f"in/bosada_12_{9001 + 500 * number}_{name}", text)
     course.grade()
-    assert course.upload("canvas.csv") == {"bosada": "10"}
+    assert course.scores() == {"bosada_12": 10}
 
 
 @pytest.mark.parametrize("is_damaged", [True, False], ids=["damaged", "syntax error"])
@@ -100,12 +100,13 @@ def test_other_files_of_an_attempt_are_no_rivals(course: SmallCourse, files: dic
 def test_older_attempt_is_not_graded_for_one_that_cannot_be(
     course: SmallCourse, old: str, new: str, is_damaged: bool
 ) -> None:
-    course.write(old, PASSES, hours_ago=5)
+    course.write(old, PASSES)
+    course.grade()
     course.write(new, "def Make(:")
     if is_damaged:
         Path(new).write_bytes(Path(new).read_bytes()[:40])
     assert "Your submission could not be graded: " in course.grade(files="in*/*")
-    assert not list(Path("out").glob("[mc]*.csv"))
+    assert list(course.scores().values()) == [None]
 
 
 def test_grader_asks_if_only_a_report_came_late(course: SmallCourse) -> None:
@@ -120,7 +121,7 @@ def test_grader_asks_about_lateness_after_going_back_to_a_punctual_attempt(cours
     assert "questions" not in course.grade()
     assert "return out --on-time bosada_12`" in course.run("regrade", "out", "12", "--file", "raft.py")
     assert "questions" not in course.run("return", "out", "--on-time", "12")
-    assert course.upload("canvas.csv") == {"bosada": "10"}
+    assert course.scores() == {"bosada_12": 10}
 
 
 def test_regrade_does_not_grade_another_file_than_the_one_that_it_is_given(course: SmallCourse) -> None:
@@ -148,17 +149,25 @@ def test_file_that_canvas_exports_again_after_an_extension_is_in_time(course: Sm
     assert course.scores() == {"bosada_12": 10}
 
 
-@pytest.mark.parametrize(
-    ("old", "new"), [("bosada_12_9001_raft.py", "bosada_12_9002_raft-1.py"), (f"{ADA}/raft.py", f"{ADA}/raft.py")]
-)
-def test_older_download_does_not_replace_a_newer_one(course: SmallCourse, old: str, new: str) -> None:
-    course.write(f"first/{old}", FAILS, hours_ago=5)
-    course.write(f"second/{new}", PASSES)
+def test_older_download_from_canvas_does_not_replace_a_newer_one(course: SmallCourse) -> None:
+    course.write("first/bosada_12_9001_raft.py", FAILS)
+    course.write("second/bosada_12_9002_raft-1.py", PASSES)
     course.grade(files="second/*")
     assert "left out, because newer files count" in course.grade(files="first/*")
     assert list(course.scores().values()) == [10]
-    course.run("regrade", "out", "12", "--file", str(next(Path("first").iterdir())))
+    course.run("regrade", "out", "12", "--file", "first/bosada_12_9001_raft.py")
     course.grade(files="second/*")
+    assert list(course.scores().values()) == [0]
+
+
+def test_download_without_numbers_counts_in_the_order_of_the_commands(course: SmallCourse) -> None:
+    course.write(f"in2/{ADA}/raft.py", FAILS)
+    course.write(f"in/{ADA}/raft.py", PASSES)
+    for files, score in ("in2/*", 0), ("in/*", 10), ("in2/*", None):
+        course.grade(files=files)
+        assert list(course.scores().values()) == [score]
+    answer(course, "If the student has gone back to the earlier files")
+    course.grade()
     assert list(course.scores().values()) == [0]
 
 
@@ -181,18 +190,21 @@ def test_student_whose_name_has_changed_is_not_uploaded_twice(course: SmallCours
     course.write("in/bosada_12_9001_raft.py", FAILS)
     course.write("in/engada_12_9500_raft.py", PASSES)
     assert "have no score yet: they have the same ID, 12" in course.grade()
-    assert not Path("out/canvas.csv").exists()
+    assert list(course.scores().values()) == [None, None]
     course.run("remove", "out", "bosada")
-    assert course.upload("canvas.csv") == {"engada": "10"}
+    assert course.scores() == {"engada_12": 10}
 
 
 def test_file_that_has_been_replaced_does_not_come_back(course: SmallCourse) -> None:
     course.write("class.csv", "Name\nAda Bos\n")
     course.write("in/ada_bos.py", FAILS)
     course.write("mail/ada_bos_v2.py", PASSES)
-    for files, score in ("in/*", "0"), ("mail/*", "10"), ("in/*", "10"):
+    for files, score in ("in/*", "0"), ("mail/*", "10"):
         course.grade("--roster", "class.csv", files=files)
         assert course.upload() == {"Ada Bos": score}
+    assert "in has earlier files again" in course.grade()
+    assert "questions" not in answer(course, "If it is an old download")
+    assert corrected_upload(course) == {"Ada Bos": "10"}
 
 
 def test_renamed_files_keep_their_students(course: SmallCourse) -> None:
@@ -221,14 +233,14 @@ def test_newer_file_of_a_group_in_canvas_counts_for_all_members(course: SmallCou
     assert (course.upload(), list(course.scores())) == ({"Ada Bos": "10", "Ben Eng": "10"}, ["team1_102"])
 
 
-@pytest.mark.parametrize(("answer", "adas_score"), [("accept out ada ben", "0"), ("remove out ada", "10")])
-def test_staff_decides_between_the_files_of_two_members(course: SmallCourse, answer: str, adas_score: str) -> None:
+@pytest.mark.parametrize(("command", "adas_score"), [("accept out ada ben", "0"), ("remove out ada", "10")])
+def test_staff_decides_between_the_files_of_two_members(course: SmallCourse, command: str, adas_score: str) -> None:
     course.write("class.csv", TEAM)
     course.write("in/ada_bos.py", FAILS)
     course.write("in/ben_eng.py", PASSES)
     assert "ada_bos, ben_eng have no score yet: all are from the group 'Team 1'" in course.grade(*GROUP_WORK)
     assert course.upload() == {}
-    course.follow(answer)
+    course.follow(command)
     assert course.upload() == {"Ada Bos": adas_score, "Ben Eng": "10"}
 
 
