@@ -14,7 +14,7 @@ from labgrade.commands.folder import for_changing, save_and_publish
 from labgrade.platforms.common import NOT_HANDED_IN
 from labgrade.platforms.gradescope import Submitter
 from labgrade.results.class_results import ClassResults, Doubts
-from labgrade.results.upload_rules import GradebookEntry
+from labgrade.results.upload.rules import GradebookEntry
 from labgrade.store.course import Course
 from labgrade.store.decisions import DIGITS, Assign, Confirm, ConfirmAll, Keep, Late, OnTime, Remove, Replace, Sender
 from labgrade.students.lookup import Lookup

@@ -14,7 +14,7 @@ from labgrade.results.decision_table import DecisionRow, list_decisions
 from labgrade.results.grades import Grade, could_not_be_graded, is_of_test_student, without_secrets
 from labgrade.results.notes import list_notes
 from labgrade.results.texts import first_failure, unchecked_rules
-from labgrade.results.upload_rules import GradebookEntry
+from labgrade.results.upload.rules import GradebookEntry
 from labgrade.students.matches import Matches, joined_names
 from labgrade.students.student import Student
 from labgrade.submissions.similar_submissions import alike

@@ -18,7 +18,7 @@ from labgrade.results import doubts
 from labgrade.results.attempts import Attempts
 from labgrade.results.grades import Grade, could_not_be_graded, grade
 from labgrade.results.late_work import LateWork, question_about_due
-from labgrade.results.upload_rules import GradebookEntry, UploadRules
+from labgrade.results.upload.rules import GradebookEntry, UploadRules
 from labgrade.store.course import Course
 from labgrade.store.graded_class import GradedClass
 from labgrade.students.lookup import Lookup

@@ -16,8 +16,8 @@ from labgrade.results.grades import without_secrets
 from labgrade.results.gradescope_results import gradescope_results
 from labgrade.results.pages import feedback_page, write_class_pages
 from labgrade.results.texts import describe_grade
-from labgrade.results.upload_steps import UploadSteps
-from labgrade.results.uploads import NextUpload, copy_to_top, ready_upload
+from labgrade.results.upload.contents import NextUpload, copy_to_top, ready_upload
+from labgrade.results.upload.steps import UploadSteps
 from labgrade.store.folder_lock import mark_results_written
 from labgrade.store.grades_folder import FEEDBACK, GROUPS, RESERVED, ROSTER
 

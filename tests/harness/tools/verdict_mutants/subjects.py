@@ -84,8 +84,8 @@ SUBJECTS = {
         Code("labgrade/students/student_index.py"),
     ),
     "uploads": (
-        Code("labgrade/results/upload_rules.py", without="describe"),
-        Code("labgrade/results/uploads.py", only="write_scores _write_for_* _by_number"),
+        Code("labgrade/results/upload/rules.py", without="describe"),
+        Code("labgrade/results/upload/contents.py", only="write_scores _write_for_* _by_number"),
         Code("labgrade/results/gradebooks.py"),
         Code("labgrade/students/score_column.py"),
         Code("labgrade/store/class_lists.py"),

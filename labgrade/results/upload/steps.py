@@ -8,7 +8,7 @@ from pathlib import Path
 
 from labgrade.base.program import PROGRAM
 from labgrade.results.class_results import ClassResults
-from labgrade.results.uploads import NextUpload, outdated_students, unconfirmed_uploads
+from labgrade.results.upload.contents import NextUpload, outdated_students, unconfirmed_uploads
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, SCORES, UPLOADS
 from labgrade.store.uploads import Upload
 from labrpc.harness.wording import counted, listed, shown_path

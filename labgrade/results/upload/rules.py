@@ -117,11 +117,11 @@ class UploadRules:
         """Whether the staff has passed no list with grades since an upload."""
         return all(date <= upload.date for date in self._columns)
 
-    def names_her(self, upload: Upload, entry: GradebookEntry) -> bool:
-        """Whether an upload's row is for this student. In its own list, the staff may have corrected an ID since."""
+    def has_row_for(self, upload: Upload, entry: GradebookEntry) -> bool:
+        """Whether the row with a student's key is hers. In its own list, the staff may have corrected an ID since."""
         roster = self._course.roster
         is_from_platform = roster is not None and bool(roster.platform)
-        return not upload.offer and (is_from_platform or upload.names.get(entry.key, entry.label) == entry.label)
+        return is_from_platform or upload.names.get(entry.key, entry.label) == entry.label
 
     def judge(self, entry: GradebookEntry, rows: Sequence[Row], *, is_reopened: bool) -> GradebookEntry:
         """Complete an entry. `rows` are the student's in all class lists, the newest first."""
@@ -132,33 +132,38 @@ class UploadRules:
         entry = replace(entry, grade=seen[0].grade if seen else "")
         if sent:
             entry = replace(entry, last_uploaded=sent[-1].score, is_unconfirmed=self.is_unconfirmed(sent[-1].upload))
+        by_upload = self._by_unconfirmed_upload(entry, sent[-1]) if entry.is_unconfirmed else None
         is_equal = self._is_equal(entry.grade, entry.score)
-        is_sent = entry.is_unconfirmed and entry.last_uploaded == entry.score and self.names_her(sent[-1].upload, entry)
 
         if isinstance(answer, Keep) and answer.score == entry.score and (answer.grade == entry.grade or is_reopened):
             return replace(entry, state="kept", grade=answer.grade, answer=answer)
         if isinstance(answer, Replace) and _still_holds(answer, entry, seen, is_reopened=is_reopened):
-            return replace(entry, state="uploaded" if is_sent else "replaced", answer=answer)
+            return replace(entry, state="uploaded" if by_upload == "uploaded" else "replaced", answer=answer)
         if is_reopened and not is_equal:
             return replace(entry, state="reopened")
-        if is_sent:
-            return replace(entry, state="uploaded")
+        # The staff has kept this grade against another score, so no row may replace it without a new answer.
         was_kept = isinstance(answer, Keep) and answer.grade == entry.grade
-        if entry.is_unconfirmed and entry.last_uploaded != entry.score and not was_kept:
-            is_lower = entry.score < sent[-1].score
-            may_be_unused = sent[-1].upload.offer and entry.grade  # so the grade may be somebody else's
-            if is_lower or not may_be_unused:
-                return replace(entry, state="open" if is_lower else "row")
+        if by_upload and not was_kept:
+            return replace(entry, state=by_upload)
         if is_equal:
             return replace(entry, state="same")
         if not entry.grade:
             if self._may_be_cleared(entry, seen):
                 return replace(entry, state="open", why_by_name="somebody may have cleared the grade")
-            return entry
+            return replace(entry, state="row")
         if not was_kept and self._is_own_lower_score(entry, sent, seen):
-            return entry
+            return replace(entry, state="row")
         why_by_name = "the staff has kept this student's grade before" if isinstance(answer, Keep) else ""
         return replace(entry, state="open", why_by_name=why_by_name)
+
+    def _by_unconfirmed_upload(self, entry: GradebookEntry, last: _Sent) -> State | None:
+        """Return the state that follows from an upload which no list has followed; None if the grade decides."""
+        if entry.score < last.score:
+            return "open"
+        if last.upload.offer:  # of an earlier release, so that nobody may have imported it
+            return "row" if entry.score > last.score and self._is_equal(entry.grade, entry.score) else None
+        is_sent = entry.score == last.score and self.has_row_for(last.upload, entry)
+        return "uploaded" if is_sent else "row"
 
     def _may_be_cleared(self, entry: GradebookEntry, seen: Sequence[_Seen]) -> bool:
         roster, row = self._course.roster, entry.student.row
@@ -173,9 +178,7 @@ class UploadRules:
         """Look back to the last upload that a list has shown. Only a person can bring an older score back."""
         for _, upload, score in reversed(sent):
             if any(each.date > upload.date and self._is_equal(each.grade, score) for each in seen):
-                if self._is_equal(entry.grade, score):
-                    return score < entry.score
-                return False
+                return self._is_equal(entry.grade, score) and score < entry.score
         return False
 
     @functools.cached_property

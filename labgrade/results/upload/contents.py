@@ -100,7 +100,7 @@ def outdated_students(upload: Upload, results: ClassResults) -> list[str]:
     """Return the names of an upload's students whose scores have fallen, or no longer count."""
     scores = {}
     for entry in results.all_entries:
-        if (entry.state == "uploaded" or entry.has_row) and results.rules.names_her(upload, entry):
+        if (entry.state == "uploaded" or entry.has_row) and results.rules.has_row_for(upload, entry):
             scores[entry.key] = entry.score
     return [upload.names[key] for key, score in upload.scores.items() if key not in scores or scores[key] < score]
 
