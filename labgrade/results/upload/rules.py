@@ -78,6 +78,14 @@ class GradebookEntry:
             return False
 
     @property
+    def is_above_score(self) -> bool:
+        """Whether the grade may be higher than the score."""
+        try:
+            return bool(self.grade) and float(self.grade) > self.score
+        except ValueError:  # such as a letter
+            return True
+
+    @property
     def is_about_upload(self) -> bool:
         """Whether the question is about an upload that may not have arrived, so that there is no grade to keep."""
         return self.state == "open" and self.is_unconfirmed and (self.last_uploaded or 0) > self.score
@@ -137,7 +145,7 @@ class UploadRules:
 
         if isinstance(answer, Keep) and answer.score == entry.score and (answer.grade == entry.grade or is_reopened):
             return replace(entry, state="kept", grade=answer.grade, answer=answer)
-        if isinstance(answer, Replace) and _still_holds(answer, entry, seen, is_reopened=is_reopened):
+        if isinstance(answer, Replace) and self._still_holds(answer, entry, seen, is_reopened=is_reopened):
             return replace(entry, state="uploaded" if by_upload == "uploaded" else "replaced", answer=answer)
         if is_reopened and not is_equal:
             return replace(entry, state="reopened")
@@ -155,6 +163,17 @@ class UploadRules:
             return replace(entry, state="row")
         why_by_name = "the staff has kept this student's grade before" if isinstance(answer, Keep) else ""
         return replace(entry, state="open", why_by_name=why_by_name)
+
+    def _still_holds(self, answer: Replace, entry: GradebookEntry, seen: Sequence[_Seen], *, is_reopened: bool) -> bool:
+        """An `accept` is used up once a later list shows another grade, or a new attempt."""
+        if (answer.grade, answer.score) != (entry.grade, entry.score):
+            return False
+        since = [each.grade for each in seen if answer.class_list is None or each.date > answer.class_list]
+        if not since:
+            return True
+        # A colleague may have restored the higher grade after the import. So one answer lowers a grade only once.
+        has_been_lowered = entry.is_above_score and entry.last_uploaded == entry.score and not entry.is_unconfirmed
+        return not (is_reopened or has_been_lowered) and all(grade == answer.grade for grade in since)
 
     def _by_unconfirmed_upload(self, entry: GradebookEntry, last: _Sent) -> State | None:
         """Return the state that follows from an upload which no list has followed; None if the grade decides."""
@@ -198,11 +217,3 @@ class UploadRules:
 
     def _is_equal(self, grade: str, score: float) -> bool:
         return bool(grade and self._column and self._column.is_equal(grade, score))
-
-
-def _still_holds(answer: Replace, entry: GradebookEntry, seen: Sequence[_Seen], *, is_reopened: bool) -> bool:
-    """An `accept` is used up once a later list shows another grade, or a new attempt."""
-    if (answer.grade, answer.score) != (entry.grade, entry.score):
-        return False
-    since = [each.grade for each in seen if answer.class_list is None or each.date > answer.class_list]
-    return not (is_reopened and since) and all(grade == answer.grade for grade in since)

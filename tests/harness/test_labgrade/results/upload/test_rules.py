@@ -74,7 +74,9 @@ class Term:
         ("new 6, list 6, late 8, keep, late 10", QUESTION),
         ("new 6, list 6, late 8, keep, late 10, accept --listed", QUESTION),
         ("new 8, list 8, new 6, accept --listed", "6"),
-        ("new 8, list 8, new 6, accept, return, list 8 9", "6"),
+        ("new 8, list 8, new 6, accept, return, list 8 9", QUESTION),
+        ("new 8, list 8, new 6, accept, return, list 8 9, accept", "6"),
+        ("new 8, list 8, new 6, accept, list 8 9", "6"),
         ("new 8, list 8, new 6, accept, late 10", "10"),
         # a cleared grade
         ("new 8, list 8, list - 10", QUESTION),
