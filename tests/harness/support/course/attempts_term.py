@@ -8,6 +8,7 @@ each round, the last attempts have their grades, and a second import after a new
 import random
 import re
 from datetime import timedelta
+from pathlib import Path
 
 from support.course.mock_platforms import DAY, DUE, TEAM, Canvas, GradescopeWithCanvas, Moodle
 from support.course.recorded_course import FURTHER_PART, STUDENTS
@@ -40,7 +41,7 @@ UNCLEAR_DUES = [
 
 KINDS = ["automatically", "Gradescope", "never", "until pass", "Canvas", "manually"]  # or how Moodle reopens
 ROUNDS = 4
-MAX_STEPS = 8  # commands from a download to the upload
+MAX_STEPS = 10  # commands from a download to the upload
 
 
 class Term:
@@ -110,8 +111,8 @@ class Term:
         output = self.course.run(command)
         if output.status:
             self.mistakes.append(f"`{command}` ends with status {output.status}")
-        if "upload the lower grades first" in output.text:
-            self.acts += [f"accept for {name}" for name in re.findall(r"  (.+): \S+ by ", output.text)]
+        replaced = output.text.partition("the upload replaces these grades:")[2].partition("\n\n")[0]
+        self.acts += [f"accept for {student}" for student in STUDENTS if student in replaced]
         return output
 
     def grade_a_download(self, number):
@@ -161,10 +162,10 @@ class Term:
         self.follow(self.run(command))
 
     def reuse_the_folder(self):
-        scores = self.course.scores()
+        grades = Path("out/grades.csv").read_text()
         self.write_policy("next.toml", f"2A or {FURTHER_PART}")
         output = self.course.run(f"grade {self.platform.download_submissions()} --out out --policy next.toml")
-        if not output.status or self.course.scores() != scores:
+        if not output.status or Path("out/grades.csv").read_text() != grades:
             self.mistakes.append("the next assignment changes this one's scores")
 
     def check_second_import(self):
@@ -236,10 +237,23 @@ class Term:
             overwritten = [student for student in kept if re.search(f" accept .*{student.replace(' ', '_')}", command)]
             if overwritten:  # as in the question whether a new attempt has the old files
                 commands.append(f"keep out '{overwritten[0]}'")
-            elif not re.search("--on-time|--late|--file FILE", command):  # the grader has all dates and the right files
+            elif "POLICY" in command and "nobody has handed in by" in output.questions:
+                continue  # the policy's deadline is right
+            elif not re.search(
+                "--on-time|--late |--file FILE", command
+            ):  # the grader has all dates and the right files
                 commands.append(command)
-        reminder = "(?:first|if you have done so,) pass" if self.platform.has_newer_grades else "first pass"
-        return commands or re.findall(f"{reminder} a new .*`(.*?)`", output.text)
+        return [*commands, *self.steps_to_upload(output.text)]
+
+    def steps_to_upload(self, printed):
+        commands = []
+        if self.platform.has_newer_grades or len(self.course.files_to_import("scores.csv")) > 1:
+            commands += re.findall("since your last .*, pass a new one first: `(.*?)`", printed)
+        commands += self.course.imports.commands_to_take_back(printed)
+        commands += re.findall("(?:for the next|to write the) upload.* run `(.*?)`", printed)
+        if "for the next upload" in printed:  # she may have passed today's list already
+            commands.append("return out")
+        return commands
 
     def check_grades(self):
         for student, attempts in self.platform.attempts.items():

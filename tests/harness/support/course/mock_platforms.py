@@ -10,9 +10,8 @@ import math
 import zipfile
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta, timezone
-from pathlib import Path
 
-from support.course.recorded_course import CANVAS_COLUMN, STUDENTS
+from support.course.recorded_course import CANVAS_COLUMN, STUDENTS, score_in
 from support.course.term_model import ALL_POINTS, TESTS, raft
 
 DAY = timedelta(days=1)
@@ -57,6 +56,7 @@ class Platform:
     def tick(self):
         self.now += timedelta(minutes=2)
         self.files += 1
+        self.course.set_clock(self.now.timestamp())
         return self.now
 
     def fill(self, attempt):
@@ -108,10 +108,11 @@ class Platform:
         return f"class{self.files}.csv"
 
     def upload(self):
+        rows = self.course.rows()
         upload = self.course.upload(self.gradebook())
         self.has_newer_grades = True
-        for student, row in self.course.rows().items():
-            attempt, score = self.attempts[student][-1], upload.scores[student]
+        for student, row in rows:
+            attempt, score = self.attempts[student][-1], score_in(row)
             if score == attempt.grade or self.is_skipped(attempt, row):
                 continue
             if not attempt.is_submitted:
@@ -120,7 +121,7 @@ class Platform:
                 self.mistakes.append(f"the upload replaces the kept grade of {student}")
             elif score < (attempt.grade or 0) and student not in upload.asked:
                 self.mistakes.append(f"the upload lowers the grade of {student} without a question")
-            elif score != self.true_score(student, attempt):
+            elif score == upload.scores[student] != self.true_score(student, attempt):  # her last row counts
                 self.mistakes.append(f"the upload gives {student} {score}, not {self.true_score(student, attempt)}")
             self.import_grade(student, score)
 
@@ -212,9 +213,10 @@ class Moodle(Platform):
             self.attempts[student].append(Attempt(self.now))
 
     def upload(self):
+        zips = self.course.files_to_import("feedback.zip") if self.gets_feedback else []
         super().upload()
-        if self.gets_feedback and Path("out/feedback.zip").exists():
-            with zipfile.ZipFile("out/feedback.zip") as archive:
+        for file in zips:
+            with zipfile.ZipFile(file) as archive:
                 for name in archive.namelist():
                     attempt = self.attempts[name.partition("_")[0]][-1]
                     attempt.graded_at = attempt.graded_at or attempt.time
@@ -313,7 +315,7 @@ class GradescopeWithCanvas(Platform):
             yield student, number, f"s{number}", "A", attempt and attempt.grade, due, extension
 
     def upload(self):
-        for row in self.course.rows().values():
+        for _, row in self.course.rows():
             if tuple(row) != ("Student", "ID", "SIS User ID", "Section", CANVAS_COLUMN):
                 self.mistakes.append(f"Canvas cannot import the columns {tuple(row)}")
         super().upload()

@@ -9,6 +9,7 @@ import glob
 import io
 import json
 import os
+import random
 import re
 import shlex
 import sys
@@ -23,6 +24,7 @@ from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.commands import options
 from support.course.instant_judge import judge_at_once
+from support.course.staff_habits import Imports, shuffle_times
 from support.course.term_model import TESTS
 
 STUDENTS = {"Ada Bos": 11, "Ben Eng": 12, "Cy Fox": 13, "Dan Roe": 14}  # with their numbers
@@ -40,6 +42,7 @@ class Upload(NamedTuple):
     scores: Mapping[str, float]
     asked: frozenset[str]  # the students about whose grades the grader has asked since the last upload
     is_from_autograder: bool = False
+    earlier_scores: Mapping[str, float] = {}  # each student's last one in the uploads before
 
 
 class Output(NamedTuple):
@@ -57,6 +60,10 @@ class Output(NamedTuple):
 
     def asks_about_grade_of(self, student: str) -> bool:
         return re.search(f"{student}.*: (the gradebook has|the lab's score is)", self.questions) is not None
+
+
+def score_in(row: Mapping[str, str]) -> float:
+    return float(row.get("Grade") or row[CANVAS_COLUMN])
 
 
 def speed_up_grader(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -77,22 +84,36 @@ def speed_up_grader(monkeypatch: pytest.MonkeyPatch) -> None:
 class RecordedCourse:
     """The current folder, with the grades in `out`."""
 
-    def __init__(self) -> None:
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, times: random.Random | None = None) -> None:
+        """With `times`, each written file gets a random modification time in place of its true one."""
+        if places := sys.modules.get("labgrade.store.places"):  # 2.0 has no such clock
+            monkeypatch.setattr(places, "now", lambda: self._now)
+        self.imports = Imports()
+        self._times = times
+        self._now = 0.0
+        self._printed = ""  # by the last command that has succeeded
         self.steps: list[Step] = []
         self.results: list[Output | Upload] = []  # of the commands and the uploads, in their order
         self.transcript: list[str] = []
         self._asked: set[str] = set()
+        self._uploaded: dict[str, float] = {}
 
     def repeat(self, steps: Iterable[Step]) -> None:
         for method, arguments in steps:
             getattr(self, method)(*arguments)
+
+    def set_clock(self, time: float) -> None:
+        self.steps.append(("set_clock", (time,)))
+        self._now = time
 
     def write(self, file: str, text: str, time: float | None = None) -> None:
         """Write a file. `time` is its time of modification."""
         self.steps.append(("write", (file, text, time)))
         Path(file).parent.mkdir(parents=True, exist_ok=True)
         Path(file).write_text(text)
-        if time:
+        if self._times:
+            shuffle_times(Path(file), self._times)
+        elif time:
             os.utime(file, (time, time))
 
     def run(self, command: str) -> Output:
@@ -102,6 +123,8 @@ class RecordedCourse:
         arguments = [path for word in words for path in (sorted(glob.glob(word)) if "*" in word else [word])]
         output = self._call(command, lambda: main(arguments))
         self.results.append(output)
+        if not output.status:
+            self._printed = output.text
         self._asked.update(filter(output.asks_about_grade_of, STUDENTS))
         return output
 
@@ -116,23 +139,26 @@ class RecordedCourse:
         return score
 
     def upload(self, gradebook: Mapping[str, float | None]) -> Upload:
+        """Import the uploads that the last command has named."""
         self.steps.append(("upload", (gradebook,)))
-        upload = Upload(gradebook, self.scores(), frozenset(self._asked))
+        scores = {student: score_in(row) for student, row in self.rows()}
+        upload = Upload(gradebook, scores, frozenset(self._asked), earlier_scores=dict(self._uploaded))
+        self._uploaded |= scores
+        self.imports.finish()
         self._asked.clear()
         self._note(upload)
         return upload
 
-    def rows(self) -> dict[str, dict[str, str]]:
-        """Return the rows of `scores.csv` by student."""
-        rows = {}
-        with contextlib.suppress(FileNotFoundError), open("out/scores.csv") as file:
-            for row in csv.DictReader(file):
-                for student in STUDENTS.keys() & row.values():
-                    rows[student] = row
-        return rows
+    def files_to_import(self, name: str) -> list[Path]:
+        return self.imports.files_to_import(self._printed, name)
 
-    def scores(self) -> dict[str, float]:
-        return {student: float(row.get("Grade") or row[CANVAS_COLUMN]) for student, row in self.rows().items()}
+    def rows(self) -> list[tuple[str, dict[str, str]]]:
+        """Return the rows that the staff would import now, in their order, each with its student."""
+        rows = []
+        for file in self.files_to_import("scores.csv"):
+            for row in csv.DictReader(file.read_text().splitlines()):
+                rows += [(student, row) for student in STUDENTS.keys() & row.values()]
+        return rows
 
     def _note(self, upload: Upload) -> None:
         self.results.append(upload)
@@ -145,6 +171,6 @@ class RecordedCourse:
                 status = program()
             except SystemExit:  # an earlier version may lack an option
                 status = 2
-        text = printed.getvalue().replace("python -m labgrade", "labgrade")  # as earlier versions call the command
+        text = printed.getvalue()
         self.transcript.append(f"$ {command}\n{text}")
         return Output(command, status, text)

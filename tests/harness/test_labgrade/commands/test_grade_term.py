@@ -2,6 +2,7 @@
 
 Each command may be killed or meet a full disk at any write, lose the reader of its output, or run beside a colleague's
 command. A stopped command may or may not have stored its decision, so the model has a set of standings for each student.
+The staff imports nothing during the term, so it takes back each upload that the grader calls outdated.
 
 For a longer search, set TERMS to the number of terms.
 """
@@ -10,7 +11,9 @@ import contextlib
 import csv
 import io
 import itertools
+import json
 import os
+import shlex
 import shutil
 import tempfile
 from collections import Counter
@@ -26,6 +29,7 @@ from labgrade.__main__ import main
 from labgrade.submissions.safe_copy import SizeLimits, SubmissionCopy
 from support.course.failing_writes import ClosedPipe, Killed, fill_disk, from_write, kill
 from support.course.instant_judge import judge_at_once
+from support.course.staff_habits import Imports, shuffle_times
 from support.course.submissions import folder
 from support.course.term_model import (
     ALL_POINTS,
@@ -129,19 +133,16 @@ class Term(RuleBasedStateMachine):
 
     def grade(self, rng, *options):
         self.write_list()
+        shuffle_times(Path(self.latest), rng)
         files = sorted(Path(self.latest).iterdir())
         is_done = self.run(rng, "grade", *files, "--out=out", "--roster=class.csv", "-n1", *options)
         for student, attempt in self.downloads[self.latest].items():
             cell = self.cells[student]
             self.update(student, is_done, lambda s, x=attempt, cell=cell: s.after_list(cell).after_reading(x))
+        self.check(is_done)
         if is_done:
-            self.accept_lower_scores()
-        self.check(is_done, must_be_complete=is_done)
+            self.check_uploads(must_be_complete=True)
         return is_done
-
-    def accept_lower_scores(self):
-        """The class list has no grades, so the grader asks before it lowers a score that it has offered."""
-        self.output_of("accept", "out", "--listed")
 
     @rule(rng=generators)
     def pass_a_class_list(self, rng):
@@ -153,6 +154,14 @@ class Term(RuleBasedStateMachine):
         for student, cell in self.cells.items():
             self.update(student, is_done, lambda s, cell=cell: {s.after_list(cell)})
         self.check(is_done)
+
+    @rule(rng=generators)
+    def extend(self, rng):
+        student = rng.choice([*STUDENTS])
+        if all(standing.extension != UNREADABLE for standing in self.standings[student]):
+            is_done = self.run(rng, "extend", "out", f"{student}@example.org", EXTENSION)
+            self.update(student, is_done, lambda s: {s.after_list(EXTENSION)})
+            self.check(is_done)
 
     @rule(rng=generators)
     def decide_lateness(self, rng):
@@ -183,7 +192,7 @@ class Term(RuleBasedStateMachine):
 
     @rule(rng=generators)
     def answer_the_questions(self, rng):
-        self.accept_lower_scores()
+        self.output_of("accept", "out", "--listed")  # the scores that are below those in an upload
         for student in self.present():
             standing, *others = self.standings[student]
             attempt = standing.attempt
@@ -213,13 +222,15 @@ class Term(RuleBasedStateMachine):
             "explain", "out", f"{rng.choice([*STUDENTS])}@example.org", rng.choice([*TESTS]), statuses=(0, 2)
         )
         self.check(self.run(rng, "return", "out"))
+        self.check_uploads()
 
-    @rule(is_copied=st.booleans())
-    def move_the_course(self, is_copied):
+    @rule(is_copied=st.booleans(), rng=generators)
+    def move_the_course(self, is_copied, rng):
         old = Path.cwd()
         new = f"{old}x"
         if is_copied:
             shutil.copytree(old, new)
+            shuffle_times(Path(new), rng)
             shutil.rmtree(old)
         else:
             old.rename(new)
@@ -274,12 +285,32 @@ class Term(RuleBasedStateMachine):
         after = set().union(*map(effect, before))
         self.standings[student] = after if is_done else before | after
 
-    def check(self, is_done, must_be_complete=False):
+    def check(self, is_done):
+        """Check the scores in the results, and in the file that looks ready to upload."""
+        ready = Path("out/scores.csv")
         if not is_done:
-            if not Path("out/scores.csv").exists():
+            if not ready.exists():
                 return
             self.output_of("status", "out")
-        scores = {row[2].partition("@")[0]: float(row[-1].replace(",", ".")) for row in uploaded_rows()}
+        if ready.exists():
+            self.check_scores(scores_in(ready))
+        if is_done:
+            self.check_scores(scores_in_results())
+
+    def check_uploads(self, must_be_complete=False):
+        """Follow the printed steps, and check the grades that an import of all named uploads would give."""
+        imports = Imports()
+        printed = self.output_of("return", "out")
+        while commands := imports.commands_to_take_back(printed):
+            for command in commands:
+                self.output_of(*shlex.split(command)[1:])
+            printed = self.output_of("return", "out")
+        scores = {}
+        for file in imports.files_to_import(printed):
+            scores |= scores_in(file)
+        self.check_scores(scores, must_be_complete)
+
+    def check_scores(self, scores, must_be_complete=False):
         for student, standings in self.standings.items():
             true_scores = {standing.score for standing in standings}
             if student in scores:
@@ -288,9 +319,15 @@ class Term(RuleBasedStateMachine):
                 assert not all(standing.needs_no_answer() for standing in standings), (student, standings)
 
 
-def uploaded_rows():
-    _, *rows = csv.reader(Path("out/scores.csv").read_text().splitlines(), delimiter=";")
-    return rows
+def scores_in(upload):
+    _, *rows = csv.reader(upload.read_text().splitlines(), delimiter=";")
+    return {row[2].partition("@")[0]: float(row[-1].replace(",", ".")) for row in rows}
+
+
+def scores_in_results():
+    students = {f"{first} {last}": student for student, (first, last, _) in STUDENTS.items()}
+    grades = json.loads(Path("out/grades.json").read_text())["submissions"]
+    return {students[g["names"]]: g["score"] for g in grades if g["score"] is not None}
 
 
 def collect(grading):

@@ -5,47 +5,58 @@ For a longer search, set TERMS to the number of terms. The tool `compare_graders
 
 import os
 import random
+import re
 import shutil
-from pathlib import Path
 
 import pytest
 
 from support.course.attempts_term import Term
 from support.course.recorded_course import RecordedCourse, speed_up_grader
+from support.course.staff_habits import shuffle_times
 
-OUTPUTS = ["scores.csv", "grades.csv", "grades.json", "*/feedback.txt", "feedback/*"]
+OUTPUTS = [
+    "scores.csv",
+    "grades.csv",
+    "grades.json",
+    "*/feedback.txt",
+    "feedback/*",
+    "uploads/*/*.[cj]*",
+]
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("TERMS", 12))))
-def test_each_attempt_gets_its_own_grade_in_any_order_of_the_commands(tmp_path, monkeypatch, seed):
+def test_each_attempt_gets_its_own_grade_whatever_the_times_of_the_files(tmp_path, monkeypatch, seed):
     speed_up_grader(monkeypatch)
-    monkeypatch.chdir(tmp_path)
-    course = RecordedCourse()
+    rng = random.Random(seed)
+    first, second, copy = tmp_path / "first", tmp_path / "second", tmp_path / "copy"
+    played = RecordedCourse(monkeypatch, rng)
+    first.mkdir()
+    monkeypatch.chdir(first)
     try:
-        assert Term(course, seed).play() == []
-        Path("out").rename("first")
-        pass_the_inputs_in_any_order(course, random.Random(seed))
-        assert outputs_in(Path("out")) == outputs_in(Path("first"))
+        assert Term(played, seed).play() == []
     finally:
-        print(*course.transcript, sep="\n")
+        print(*played.transcript, sep="\n")
+
+    repeated = RecordedCourse(monkeypatch, rng)
+    second.mkdir()
+    monkeypatch.chdir(second)
+    steps_before_copy = rng.randrange(len(played.steps))
+    repeated.repeat(played.steps[:steps_before_copy])
+    shutil.copytree(second, copy)
+    shuffle_times(copy, rng)
+    monkeypatch.chdir(copy)
+    shutil.rmtree(second)
+    repeated.repeat(played.steps[steps_before_copy:])
+    assert comparable("".join(repeated.transcript), tmp_path) == comparable("".join(played.transcript), tmp_path)
+    assert outputs_in(copy / "out", tmp_path) == outputs_in(first / "out", tmp_path)
 
 
-def pass_the_inputs_in_any_order(course, rng):
-    """The decisions and the offered scores are inputs, too."""
-    done = [result.command.split() for result in course.results if getattr(result, "status", None) == 0]
-    words = sorted({word for command in done for word in command})
-    downloads = [f"grade {word} --out out --policy policy.toml" for word in words if word.startswith("download")]
-    rng.shuffle(downloads)
-    later = [*downloads[1:], *(f"return out --roster {word}" for word in words if word.startswith("class"))]
-    rng.shuffle(later)
-    corrections = [" ".join(command) for command in done if command[-1].startswith("mail")]
-    for command in [downloads[0], *later, *corrections]:
-        assert course.run(command).status == 0
-    for name in ("decisions.toml", "offered.csv"):
-        if Path("first", name).exists():
-            shutil.copy(Path("first", name), "out")
-    assert course.run("grade --out out").status == 0
+def comparable(text, parent):
+    """Return the lines of a text, without the progress of trials, and without the paths of the courses in `parent`."""
+    text = re.sub(rf"{re.escape(str(parent))}/\w+/", "", text)
+    return [line for line in text.splitlines() if not re.match(r"\d+ of \d+ trials", line)]
 
 
-def outputs_in(folder):
-    return {file.relative_to(folder): file.read_text() for pattern in OUTPUTS for file in folder.glob(pattern)}
+def outputs_in(out, parent):
+    files = [file for pattern in OUTPUTS for file in out.glob(pattern)]
+    return {file.relative_to(out): comparable(file.read_text(), parent) for file in files}

@@ -1,13 +1,13 @@
 """A generated term of ordinary downloads and corrections: after each command, every student has the true score.
 
 Unlike in test_grade_term.py, no command fails and no layout is unclear, so the grader may withhold nothing. It may ask
-only about the few students who give it a reason, and the staff answers with the printed commands.
+only about the students who give it a reason, or whose files differ in an old download that the staff passes again. The
+staff answers with the printed commands.
 
 For a longer search, set TERMS to the number of terms on each platform.
 """
 
 import itertools
-import json
 import os
 import random
 import re
@@ -18,8 +18,10 @@ from pathlib import Path
 import pytest
 
 from labgrade.commands import settings
-from support.course.small_course import POLICY
+from labgrade.store.grades_folder import GradesFolder, read_settings
+from support.course.small_course import POLICY, read_scores
 from support.course.small_course import course as course
+from support.course.staff_habits import Imports, shuffle_times
 from support.course.term_model import ALL_POINTS, TESTS, raft
 
 STUDENTS = {"abos": "Ada Bos", "abos2": "Al Bosman", "cfox": "Cy Fox", "droe": "Dan Roe"}  # by login
@@ -34,6 +36,16 @@ SPELLINGS = [
     "%m/%d/%Y %I:%M %p %z",
     "%d/%m/%Y %I:%M:%S%p UTC%z",
 ]
+
+
+AFTER_NEW_DOWNLOAD = [
+    "If the student has gone back to the earlier files",
+    "If the student has activated this attempt again",
+    "To count the graded files",
+]
+"""The true answers to a question about the files in a new download."""
+
+MAX_ANSWERS = 8
 
 
 @dataclass(frozen=True)
@@ -53,6 +65,7 @@ class Term:
     """The platform, and the attempts that should count. A subclass writes the downloads and the class list."""
 
     has_uploads = True
+    shows_edits = True  # whether the files have the number of their attempt
 
     def __init__(self, course, rng):
         self.course = course
@@ -62,12 +75,14 @@ class Term:
         self.active = {}  # each student's attempt on the platform
         self.attempts = []
         self.extended = set()
+        self.has_column_extension = rng.random() < 0.5  # otherwise the staff runs `extend`
         self.downloads = {}  # by folder: `active` when it was made
         self.downloaded = set()  # the attempts of all downloads, also of overwritten ones
         self.latest = ""
         self.corrections = {}  # by the number of an attempt: the attempt that counts in its place
         self.may_cause_questions = set()  # students with a repair or a return to an earlier version
-        self.lost_times = rng.choice([0, 0, 0.5, 1])  # the share of downloads that are copied without their times
+        self.in_old_download = set()  # students whose files differ in the old download that the staff has just passed
+        self.imports = Imports()
         self.penalty = self.penalty_in_file = 0.5
         self.gradebook = {}  # the grades on the platform, by student
         self.hand_grades = set()  # the students whose grades the staff has entered
@@ -94,7 +109,8 @@ class Term:
             for action in self.rng.sample(staff, 2):
                 action()
                 self.check()
-            self.gradebook |= {LOGINS[name]: score for name, score in self.course.upload().items()}
+            self.gradebook |= self.named_scores()
+            self.imports.finish()
             for student in self.rng.sample(list(STUDENTS), self.rng.randint(1, 2)):
                 self.rng.choice(self.actions())(student)
             self.download()
@@ -103,36 +119,70 @@ class Term:
     def counting(self, student):
         return self.corrections.get(self.active[student].number, self.active[student])
 
+    def first_time(self, attempt):
+        """Files that were handed in twice have their first time."""
+        return min(x.time for x in (attempt, *self.downloaded) if x.text == attempt.text)
+
     def score(self, student):
         attempt = self.counting(student)
-        time = min(x.time for x in (attempt, *self.downloaded) if x.text == attempt.text)
-        return attempt.points * (1 - self.penalty * self.is_late(time, self.active[student].students))
+        is_late = self.is_late(self.first_time(attempt), self.active[student].students)
+        return attempt.points * (1 - self.penalty * is_late)
 
     def check(self):
         self.answer_questions()
+        self.in_old_download.clear()
+        self.write_upload()
         assert "questions:" not in self.printed
-        upload = {LOGINS[name]: float(score) for name, score in self.course.upload().items()}
+        upload = {student: float(score) for student, score in self.named_scores().items()}
         grades = {student: float(grade) for student, grade in self.gradebook.items()}
         assert self.hand_grades.isdisjoint(upload)
         expected = {student: self.score(student) for student in self.active.keys() - self.hand_grades}
         assert {x: grade for x, grade in (grades | upload).items() if x not in self.hand_grades} == expected
         assert ("policy.toml has changed" in self.printed) == (self.penalty != self.penalty_in_file)
 
+    def write_upload(self):
+        """The staff imports only at the end of a round, so an earlier upload may be outdated."""
+        if re.search("(for the next|to write the) upload", self.printed):
+            self.command("return", "out")
+        while commands := self.imports.commands_to_take_back(self.printed):
+            for command in commands:
+                self.follow(command)
+            self.command("return", "out")
+
+    def named_scores(self):
+        scores = {}
+        for file in self.imports.files_to_import(self.printed):
+            scores |= read_scores(file)
+        return {LOGINS[name]: score for name, score in scores.items()}
+
     def answer_questions(self):
+        for _ in range(MAX_ANSWERS):
+            if not self.answer_about_files():
+                break
         while found := re.search(
-            r"(\S+) has no score yet: .*\n.*`(.*)`\n *To grade that version: `(.* (\w+))`", self.printed
+            r"(\w+ \w+)(?: has no score yet)?: the (?:gradebook has|lab's score is)", self.printed
         ):
-            name, accept, regrade, digest = found.groups()
-            student = self.student_of(name)
-            assert self.active[student].students & self.may_cause_questions
-            other = kept_file(digest)
-            self.printed = self.course.follow(regrade if other.read_text() == self.counting(student).text else accept)
-        if found := re.search("If the list already describes these files: `(labgrade accept out (.*))`", self.printed):
-            for name in found[2].split():  # on Moodle, a repair looks like a new download
-                assert self.student_of(name) in self.may_cause_questions
-            self.printed = self.course.follow(found[1])
-        for name in re.findall(r"(\w+ \w+)(?: has no score yet)?: the (?:gradebook has|lab's score is)", self.printed):
-            self.command("keep" if LOGINS[name] in self.hand_grades else "accept", "out", name)
+            self.command("keep" if LOGINS[found[1]] in self.hand_grades else "accept", "out", found[1])
+
+    def answer_about_files(self):
+        """Paste the true answer to the first question about files. Return whether there was one."""
+        found = re.search(r"  (.+) ha(?:s|ve) no score yet: (.*)((?:\n    .*`)+)", self.printed)
+        if not found or re.match("the gradebook has|the lab's score is", found[2]):
+            return False
+        name = re.match(r"[^ ,]+", found[1])[0]
+        student = self.student_of(name)
+        answers = dict(re.findall(r" *(.+): `(.*)`", found[3]))
+        assert self.active[student].students & (self.may_cause_questions | self.in_old_download)
+        if "To grade the changed files" in answers:
+            (command,) = [x for x in answers.values() if kept_text(x.split()[-1]) == self.counting(student).text]
+        elif self.in_old_download:
+            command = (
+                answers.get("If it is an old export") or answers["If it is an old download, and the later files count"]
+            )
+        else:
+            command = next(answers[purpose] for purpose in AFTER_NEW_DOWNLOAD if purpose in answers)
+        self.follow(command.replace("NAME", name))
+        return True
 
     def student_of(self, submission):
         return LOGINS[self.course.grades()[submission]["names"].split(", ")[0]]
@@ -164,7 +214,10 @@ class Term:
     def extend(self, student):
         """A student who needed a correction is the likeliest one to get an extension."""
         corrected = [other for other, attempt in self.active.items() if attempt.number in self.corrections]
-        self.extended.add(self.rng.choice(corrected or [student]))
+        self.grant_extension(self.rng.choice(corrected or [student]))
+
+    def grant_extension(self, student):
+        self.extended.add(student)
 
     def is_late(self, time, students):
         return time > DUE and students.isdisjoint(self.extended)
@@ -175,6 +228,13 @@ class Term:
         printed = self.course.run(*arguments, status=status)
         if status == 0:
             self.printed = printed
+        if found := re.search("If it is current, run `(.*)`, and pass it again", printed):
+            self.follow(found[1])
+            self.command("return", "out", "--roster=class.csv")
+        return printed
+
+    def follow(self, command):
+        self.printed = self.course.follow(command)
 
     def grade(self, folder, *more):
         self.command("grade", *sorted(map(str, Path(folder).iterdir())), *more, "--out=out")
@@ -184,22 +244,26 @@ class Term:
         self.latest = self.next_folder()
         self.downloads[self.latest] = dict(self.active)
         self.downloaded.update(self.active.values())
-        self.keeps_times = self.rng.random() >= self.lost_times
         for attempt in self.active.values():
-            self.unpack(self.file_of(attempt), attempt.text, attempt.time)
+            self.unpack(self.file_of(attempt), attempt.text)
         self.write_lists()
         self.grade(self.latest, *self.mails, "--roster=class.csv", *options)
 
     def next_folder(self):
         return f"download{len(self.downloads)}"
 
-    def unpack(self, name, text, time):
-        self.course.write(f"{self.latest}/{name}", text)
-        if self.keeps_times:
-            os.utime(f"{self.latest}/{name}", (time.timestamp(),) * 2)
+    def unpack(self, name, text):
+        self.write(f"{self.latest}/{name}", text)
+
+    def write(self, file, text):
+        self.course.write(file, text)
+        shuffle_times(Path(file), self.rng)
 
     def grade_old_download(self):
-        self.grade(self.rng.choice(list(self.downloads)))
+        folder = self.rng.choice(list(self.downloads))
+        latest = self.downloads[self.latest]
+        self.in_old_download = {student for student, old in self.downloads[folder].items() if old != latest[student]}
+        self.grade(folder)
 
     def grade_sent_file(self):
         student = self.rng.choice(list(STUDENTS))
@@ -211,15 +275,19 @@ class Term:
         student = self.rng.choice(list(self.active))
         if self.has_uploads:
             file = self.write_mail(student, f"{student}.py")
-            self.command("grade", file, "--out=out")
+            refusal = self.command("grade", file, "--out=out", status=2)
+            self.follow(re.search("`(labgrade regrade .* --file .*)`", refusal)[1])
             self.mails += [file] * (self.rng.random() < 0.5)
 
     def write_mail(self, student, name):
         points = self.rng.randint(0, ALL_POINTS)
         file = f"mail/{next(self.numbers)}/{name}"
-        self.course.write(file, raft(points, file))
+        self.write(file, raft(points, file))
         if active := self.active.get(student):
-            self.corrections[active.number] = replace(self.counting(student), points=points, comment=file)
+            replaced = self.counting(student)
+            self.corrections[active.number] = replace(
+                replaced, time=self.first_time(replaced), points=points, comment=file
+            )
         return file
 
     def choose_earlier_attempt(self):
@@ -234,11 +302,18 @@ class Term:
                         return
 
     def repair(self):
-        attempt = self.rng.choice(list(self.active.values()))
+        """Edit a file in the last download. If the staff then grades the download, it gets a question."""
+        student = self.rng.choice(list(self.active))
+        attempt = self.active[student]
         if attempt.number not in self.corrections:
             repaired = replace(attempt, points=ALL_POINTS, comment=f"repaired {next(self.numbers)}")
-            self.course.write(f"{self.latest}/{self.file_of(attempt)}", repaired.text)
-            self.grade(self.latest)
+            file = Path(self.latest, self.file_of(attempt))
+            self.write(file, repaired.text)
+            if self.shows_edits and self.rng.random() < 0.5:
+                self.grade(self.latest)
+                assert "although the student has handed in nothing new" in self.printed
+            else:
+                self.command("regrade", "out", student, f"--file={Path(*file.parts[:2])}")
             self.corrections[attempt.number] = repaired
             self.may_cause_questions |= attempt.students
 
@@ -264,7 +339,7 @@ class Term:
         self.write_policy()
         self.command("return", "out")
         if self.rng.random() < 0.5 and (found := re.search("To apply the change: `(.*--policy.*)`", self.printed)):
-            self.printed = self.course.follow(found[1])
+            self.follow(found[1])
             self.penalty = self.penalty_in_file
 
     def enter_grade(self):
@@ -284,10 +359,10 @@ class Term:
         self.write_list()
 
 
-def kept_file(content):
-    versions = json.loads(Path("out/inputs.json").read_text())["submissions"]
-    digest = next(each["digest"] for each in versions if each["content"].startswith(content))
-    return next(Path("out/files", digest).rglob("*.py"))
+def kept_text(content):
+    versions = GradesFolder(Path("out"), read_settings(Path("out"))).all_versions
+    digest = next(each.digest for each in versions if each.content.startswith(content))
+    return next(Path("out/files", digest).rglob("*.py")).read_text()
 
 
 def user_of(student):
@@ -304,24 +379,31 @@ class Canvas(Term):
     def write_list(self):
         rows = [f"{name},{user_of(x)},{x},A,{self.gradebook.get(x, '')}" for x, name in STUDENTS.items()]
         head = ["Student,ID,SIS Login ID,Section,Raft (47)", f"Points Possible,,,,{ALL_POINTS}"]
-        self.course.write("class.csv", "\n".join([*head, *rows]))
+        self.write("class.csv", "\n".join([*head, *rows]))
 
 
 class WithDates(Term):
     """The class list has the deadlines, and for Moodle's files also the times of the attempts."""
 
+    def grant_extension(self, student):
+        super().grant_extension(student)
+        if not self.has_column_extension:
+            self.command("extend", "out", student, f"{EXTENSION:%Y-%m-%d %H:%M %z}")
+
     def write_list(self):
         spelling = self.rng.choice(SPELLINGS)
         rows = ["Name,ID,Due,Extension,Submitted,Score"]
         for student, name in STUDENTS.items():
-            extension = f"{EXTENSION:{spelling}}" if student in self.extended else ""
+            extension = f"{EXTENSION:{spelling}}" if self.has_column_extension and student in self.extended else ""
             time = f"{self.active[student].time.astimezone(UTC):%Y-%m-%d %H:%M UTC}" if student in self.active else ""
             grade = self.gradebook.get(student, "")
             rows.append(f'{name},{student},"{DUE:{spelling}}","{extension}",{time},{grade}')
-        self.course.write("class.csv", "\n".join(rows))
+        self.write("class.csv", "\n".join(rows))
 
 
 class Moodle(WithDates):
+    shows_edits = False
+
     def file_of(self, attempt):
         (student,) = attempt.students
         return f"{STUDENTS[student]}_{user_of(student)}_assignsubmission_file/raft.py"
@@ -376,7 +458,7 @@ class Gradescope(WithDates):
         for attempt in dict.fromkeys(self.active.values()):
             lines += [f"submission_{attempt.number}:", f"  :created_at: {attempt.time}", "  :submitters:"]
             lines += [f"  - :name: {STUDENTS[student]}\n    :sid: {student}" for student in sorted(attempt.students)]
-        self.unpack("submission_metadata.yml", "\n".join(lines), self.now)
+        self.unpack("submission_metadata.yml", "\n".join(lines))
 
 
 TERMS = int(os.environ.get("TERMS", 12))

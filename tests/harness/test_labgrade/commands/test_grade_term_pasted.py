@@ -23,6 +23,7 @@ from labgrade.commands import settings
 from support.course.mock_platforms import moodle_skips
 from support.course.small_course import POLICY
 from support.course.small_course import course as course
+from support.course.staff_habits import Imports, shuffle_times
 from support.course.term_model import TESTS, raft
 
 STUDENTS = {"Ada Bos": 11, "Ben Eng": 12, "Cy Fox": 13, "Dan Roe": 14, "Eva Uhl": 15}  # with their numbers
@@ -30,12 +31,13 @@ TEACHERS_ZONE, SITES_ZONE = ZoneInfo("Europe/Berlin"), ZoneInfo("Asia/Tokyo")
 MAXIMUM = 100
 ROUNDS = 6
 SECOND_ASSIGNMENT = 4  # its first round
-MAX_STEPS = 6  # commands from one event to the upload
+MAX_STEPS = 8  # commands from one event to the upload
 
 
 class Canvas:
     can_excuse = True
     has_attempts = False
+    shows_cleared_grades = False
 
     def __init__(self):
         self.grades = {}
@@ -70,6 +72,7 @@ class Canvas:
 class Moodle(Canvas):
     can_excuse = False
     has_attempts = True
+    shows_cleared_grades = True  # by the time of the change
 
     def __init__(self, course):
         super().__init__()
@@ -134,8 +137,7 @@ class Term:
         self.decided = {}  # by student: the instructor's grade, "" for a cleared one, or "EX"
         self.answered = set()  # the lines of the questions since the class list has last changed
         self.last_list = None
-        self.last_new_scores = set()  # the students whose grades the last upload has changed
-        self.witnesses = set()  # those of them whose grades show that another one was cleared
+        self.imports = Imports()
         self.files = 0
         self.out, self.parts = "out", "2A"
 
@@ -158,14 +160,14 @@ class Term:
         self.files += 1
         if student not in self.passed and self.rng.random() < 0.4:
             self.platform.late.add(student)
-        # A new attempt must not hide the only grade by which the grader can notice a cleared one; see `clear`.
-        if self.platform.has_attempts and student not in self.witnesses and self.rng.random() < 0.6:
+        if self.platform.has_attempts and self.rng.random() < 0.6:
             self.platform.open_attempt(student)
             self.decided.pop(student, None)
         before = self.passed.get(student)  # an answer would hold for a new attempt with the same score
         self.passed[student] = self.rng.choice([points for points in range(1, 8) if points != before])
         file = f"download{number}/{self.platform.file_of(student, 5000 + self.files)}"
         self.course.write(file, raft(self.passed[student], self.files))
+        shuffle_times(Path(file), self.rng)
 
     def score(self, student):
         points = sum(self.weights[test] for test, bit in TESTS.items() if self.passed[student] & bit)
@@ -188,9 +190,8 @@ class Term:
         self.follow(self.course.run("keep", self.out, student))
 
     def clear(self, student):
-        """If the last upload had no other new score, only a class list from before shows that it has arrived."""
-        self.witnesses = self.last_new_scores - {student, *self.decided}
-        if not (student in self.last_new_scores and self.witnesses):
+        """On Canvas, a cleared grade looks like a skipped import, unless a class list has shown the grade."""
+        if not self.platform.shows_cleared_grades or self.rng.random() < 0.5:
             self.follow(self.course.run("return", self.out, f"--roster={self.download()}"))
         self.decide(student, "")
 
@@ -208,6 +209,7 @@ class Term:
         if number == SECOND_ASSIGNMENT:
             assert "use a new --out" in self.course.follow(f"{command} --out {self.out}", status=2)
             self.out = "second"
+            self.imports = Imports(self.out)
         return self.course.follow(f"{command} --out {self.out}")
 
     def download(self):
@@ -219,6 +221,7 @@ class Term:
         text, file = io.StringIO(), f"class{self.files}.csv"
         csv.writer(text).writerows([row[column] for column in order] for row in rows)
         self.course.write(file, text.getvalue())
+        shuffle_times(Path(file), self.rng)
         if rows != self.last_list:
             self.answered.clear()
         self.last_list = rows
@@ -231,10 +234,10 @@ class Term:
             questions = printed.partition("questions:\n")[2].partition("\n\n")[0]
             asked = set(re.findall(r"(\w+ \w+)(?: has no score yet)?: (the gradebook has .*? is [\d.]+)", questions))
             assert not asked & self.answered, "a question has come back"
-            commands = re.findall("`(.*?)`", questions) or re.findall("first pass a new .*`(.*?)`", printed)
+            commands = re.findall("`(.*?)`", questions) + self.steps_to_upload(printed)
             commands = [command for command in commands if not (has_new_list and command.endswith("FILE"))]
             if not commands:
-                return self.upload()
+                return self.upload(printed)
             if commands[0].endswith("FILE"):
                 has_new_list = True
                 printed = self.course.follow(commands[0].replace("FILE", self.download()))
@@ -244,16 +247,21 @@ class Term:
                 self.answered |= {(name, numbers) for name, numbers in asked if name in replaced}
         pytest.fail("the printed steps do not lead to an upload")
 
-    def upload(self):
-        before = dict(self.platform.grades)
-        with Path(self.out, "scores.csv").open(encoding="utf-8") as file:
-            for row in csv.DictReader(file):
+    def steps_to_upload(self, printed):
+        commands = re.findall("since your last .*, pass a new one first: `(.*?)`", printed)
+        commands += self.imports.commands_to_take_back(printed)
+        commands += re.findall("(?:for the next|to write the) upload.* run `(.*?)`", printed)
+        if "for the next upload" in printed:  # she may have passed today's list already
+            commands.append(f"return {self.out}")
+        return commands
+
+    def upload(self, printed):
+        for file in self.imports.files_to_import(printed):
+            for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
                 for student in STUDENTS.keys() & row.values():
                     assert student not in self.decided, f"the upload overwrites the grade of {student}"
                     self.platform.import_row(student, row)
-        self.last_new_scores = {
-            student for student, grade in self.platform.grades.items() if grade != before.get(student)
-        }
+        self.imports.finish()
 
 
 TERMS = int(os.environ.get("TERMS", 18))

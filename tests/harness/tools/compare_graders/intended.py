@@ -26,47 +26,47 @@ class Intended(NamedTuple):
         return bool(re.search(self.detail, difference.detail) and is_in_setting)
 
 
-WAIVER = "`--on-time` no longer passes to a student's later files"
-DRAFT = "a draft of a further attempt is a question, which the digest of the earlier files answers"
-DATES = "the dates of the downloads and of the lists count, and not the order of the commands"
-ZONE = "the grader asks for Moodle's zone, and does not guess it"
+LOWER = "a score below the one in an unconfirmed upload is always a question"
 
 INTENDED = [
-    Intended((2, 0), Kind.REFUSED, "add --add-parts", "a further part is refused at once", ends_comparison_of="term"),
+    Intended((2, 1), Kind.ACCEPTED, "^`labgrade undo ", "`undo` takes back an upload"),
+    Intended((2, 1), Kind.ACCEPTED, "^`labgrade accept out --lateness`", "`accept --lateness` answers for the class"),
+    Intended((2, 1), Kind.ROW_GONE, "an earlier upload had that score", "an upload repeats no row of an earlier one"),
     Intended(
-        (2, 0),
-        Kind.ROW_GONE,
-        r"for the grade \d\.25",
-        "an unchanged score no longer undoes a colleague's grade",
-        ends_comparison_of="student",
-    ),
-    Intended(
-        (2, 0),
-        Kind.QUESTION_GONE,
+        (2, 1),
+        Kind.QUESTION_NEW,
         "^a conflicting grade$",
-        "a grade that a colleague or Canvas's late policy has changed is kept without a question",
+        "a grade that a colleague or Canvas's late policy has changed is never kept without an answer",
         setting="^Canvas|own grade for {student}",
-        ends_comparison_of="student",
     ),
-    Intended((2, 0), Kind.LOWER, "the upload", WAIVER, "waiver for {student}", "student"),
-    Intended((2, 0), Kind.QUESTION_NEW, "a conflicting grade|a lower score", WAIVER, "waiver for {student}", "student"),
-    Intended((2, 0), Kind.QUESTION_NEW, "the status", DRAFT, "^Moodle", "student"),
-    Intended((2, 0), Kind.QUESTION_NEW, "the time zone", ZONE, "^Moodle, due", "term"),
-    Intended((2, 0), Kind.QUESTION_GONE, "the time zone", ZONE, "^Moodle, due", "term"),
-    Intended((2, 0), Kind.ACCEPTED, "`labgrade grade --out out --policy", ZONE, "^Moodle, due", "term"),
-    Intended((2, 0), Kind.ACCEPTED, r"--file [0-9a-f]{12}`", "`regrade --file` takes a version's digest", "", "term"),
-    Intended((2, 0), Kind.QUESTION_GONE, "replaced by", "the staff sees only the first question about a submission"),
-    Intended((2, 0), Kind.QUESTION_GONE, "^a lower score", f"{DATES}: a newer list shows no upload", "", "student"),
     Intended(
-        (2, 0),
+        (2, 1),
+        Kind.ROW_NEW,
+        "an earlier upload had that score",
+        "the staff answers the question about Canvas's deduction with `accept`",
+        setting="^Canvas.*accept for {student}",
+    ),
+    Intended(
+        (2, 1),
         Kind.QUESTION_GONE,
         "^a conflicting grade$",
-        "a list with the same grades, which may be a copy, no longer ends `accept`",
+        "`accept` holds for its grade and its score, also after a newer list",
         setting="accept for {student}",
         ends_comparison_of="student",
     ),
-    Intended((2, 0), Kind.QUESTION_GONE, "^an attempt|^an old class list", DATES, "^Moodle", "student"),
-    Intended((2, 0), Kind.QUESTION_NEW, "^an attempt|^an old class list", DATES, "^Moodle", "student"),
+    Intended((2, 1), Kind.QUESTION_NEW, "^a lower score$", LOWER),
+    Intended((2, 1), Kind.QUESTION_GONE, "^a conflicting grade, replaced by a lower score$", LOWER),
+    Intended((2, 1), Kind.ACCEPTED, "^`labgrade accept .*: nothing to accept$", LOWER, "accept for {student}"),
+    Intended(
+        (2, 1), Kind.QUESTION_NEW, "^a deadline that nobody", "a `due` that nobody has met is a question", ", due"
+    ),
+    Intended(
+        (2, 1),
+        Kind.QUESTION_GONE,
+        "replaced by (a deadline that nobody|changed files)",
+        "the staff sees only the first question about a submission",
+    ),
+    Intended((2, 1), Kind.QUESTION_NEW, "^changed files$", "files without a new attempt may be an edit", "^Moodle"),
 ]
 
 

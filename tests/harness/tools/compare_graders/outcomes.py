@@ -12,7 +12,8 @@ from support.course.recorded_course import STUDENTS, Output, Step, Upload
 CLASS = "the class"  # takes the place of a student if a difference concerns no particular one
 
 TOPICS = {
-    "the added parts": "the upload waits",
+    "a deadline that nobody has met": "nobody has handed in by",
+    "changed files": "the files have changed",
     "a conflicting grade": "the gradebook has",
     "a lower score": "the new files score less|you may have uploaded",
     "an attempt": "the worksheet has a new attempt|is an old download|attempt that is newer",
@@ -79,7 +80,10 @@ def _differences_of_uploads(old: Upload, new: Upload) -> Iterator[Difference]:
             yield Difference(kind, student, f"the autograder gives {new_score}, not {old_score}")
         else:
             grade = new.gradebook.get(student)
-            yield Difference(kind, student, f"the upload has {new_score}, not {old_score}, for the grade {grade}")
+            detail = f"the upload has {new_score}, not {old_score}, for the grade {grade}"
+            if student in new.earlier_scores and new.earlier_scores[student] in (old_score, new_score):
+                detail += "; an earlier upload had that score"
+            yield Difference(kind, student, detail)
 
 
 def _change_in(upload: Upload, student: str) -> float | None:

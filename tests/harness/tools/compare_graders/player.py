@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import pickle
+import random
 import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
@@ -14,7 +15,7 @@ from pathlib import Path
 import pytest
 
 from support.course.attempts_term import Term
-from support.course.recorded_course import RecordedCourse, speed_up_grader
+from support.course.recorded_course import RecordedCourse, Step, speed_up_grader
 
 from .outcomes import Outcome
 
@@ -22,7 +23,7 @@ from .outcomes import Outcome
 def play(seeds: Sequence[int], events: Sequence[str], file: str) -> None:
     outcomes = []
     for seed in seeds:
-        with _new_course() as course:
+        with _new_course(random.Random(seed)) as course:
             term = Term(course, seed, events)
             mistakes = term.play()
             outcomes.append(Outcome(course.steps, course.results, course.transcript, term.setting, mistakes))
@@ -30,16 +31,25 @@ def play(seeds: Sequence[int], events: Sequence[str], file: str) -> None:
 
 
 def repeat(played: str, file: str) -> None:
+    """The files get their true modification times, by which 2.0 orders its inputs."""
     outcomes = []
     for outcome in pickle.loads(Path(played).read_bytes()):
         with _new_course() as course:
-            course.repeat(outcome.steps)
+            course.repeat(map(_for_older_version, outcome.steps))
             outcomes.append(Outcome(course.steps, course.results, course.transcript))
     Path(file).write_bytes(pickle.dumps(outcomes))
 
 
+def _for_older_version(step: Step) -> Step:
+    """In 2.0, only `grade` takes a policy."""
+    method, arguments = step
+    if method != "run":
+        return step
+    return method, (arguments[0].replace("return out --policy", "grade --out out --policy"),)
+
+
 @contextlib.contextmanager
-def _new_course() -> Iterator[RecordedCourse]:
+def _new_course(times: random.Random | None = None) -> Iterator[RecordedCourse]:
     with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder), pytest.MonkeyPatch.context() as patch:
         speed_up_grader(patch)
-        yield RecordedCourse()
+        yield RecordedCourse(patch, times)
