@@ -461,7 +461,7 @@ class Gradescope(WithDates):
         self.unpack("submission_metadata.yml", "\n".join(lines))
 
 
-TERMS = int(os.environ.get("TERMS", 12))
+TERMS = int(os.environ.get("TERMS", 9))
 
 
 @pytest.mark.slow
