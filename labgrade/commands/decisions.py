@@ -101,7 +101,7 @@ def keep(options: argparse.Namespace) -> None:
             folder.decisions.add(Keep(each.key, each.grade, each.score, each.label, results.rules.assignment))
             news.append(f"{each.label}: {f'{one_line(each.grade)} stays' if each.grade else 'the grade stays empty'}")
         about = {each.submission for each in entries}
-        save_and_publish(results.course, news or ["there are no open questions about grades"], about)
+        save_and_publish(results.course, news or ["there is no grade to keep"], about)
 
 
 def _entries_to_keep(results: ClassResults, text: str) -> list[GradebookEntry]:
@@ -109,19 +109,13 @@ def _entries_to_keep(results: ClassResults, text: str) -> list[GradebookEntry]:
     name = course.find(text).name
     if question := results.questions.get(name):
         raise GradingError(f"first answer this question. {question.text_for([name], course.out)}")
-    own = [each for each in results.entries_called(text) if _has_grade_to_keep(each)]
+    own = [each for each in results.entries_called(text) if each.has_grade_to_keep]
     if not own:
         raise GradingError(
             f"the class list has no conflicting grade for {course.matches.names(name) or name}. If the gradebook has "
             f"changed, download it, and run `{PROGRAM} return {shlex.quote(shown_path(course.out))} --roster FILE`"
         )
     return [each for each in own if each.state == "open"] or own
-
-
-def _has_grade_to_keep(entry: GradebookEntry) -> bool:
-    if entry.state == "same" or entry.is_about_upload:
-        return False
-    return bool(entry.grade or entry.why_by_name or entry.answer)
 
 
 def _listed_entries(results: ClassResults) -> list[GradebookEntry]:

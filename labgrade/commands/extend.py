@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 from pathlib import Path
 
 from labgrade.base.dates import write_date
@@ -12,12 +13,12 @@ from labgrade.commands.folder import for_changing, save_and_publish
 from labgrade.store.class_lists import read_list
 from labgrade.store.course import Course
 from labgrade.store.decisions import Extension
-from labgrade.store.extensions import find_student, name_in_decision, read_extension
+from labgrade.store.extensions import name_in_decision, read_extension
 from labgrade.students.lookup import Lookup
 from labgrade.students.roster import Roster
 from labgrade.students.roster_dates import in_zone
 from labgrade.students.student import Student
-from labrpc.harness.wording import listed, shown
+from labrpc.harness.wording import listed, one_line, shown
 
 
 def extend(options: argparse.Namespace) -> None:
@@ -46,13 +47,16 @@ def extend(options: argparse.Namespace) -> None:
 
 
 def _students_called(text: str, course: Course, lookup: Lookup) -> list[Student]:
-    """A student may get an extension before she hands in. The name of a submission stands for all its students."""
-    if not lookup.called(text) and (students := course.matches.students.get(text)):
-        return students
-    date, student = find_student(text, course.lists)
-    if course.lists.current and date != course.lists.current.date:
-        raise GradingError(f"{student.label} is only in an earlier class list, or has a namesake in the newest one")
-    return [student]
+    """A student may get an extension before she hands in. Any other NAME stands for all students of a submission."""
+    called = list({student.who: student for student in lookup.called(text)}.values())
+    if len(called) > 1:
+        raise GradingError(f"several students are called {one_line(text)}: specify an ID or an e-mail address")
+    if called:
+        return called
+    with contextlib.suppress(GradingError):
+        if students := course.matches.students.get(course.find(text).name):
+            return students
+    raise GradingError(f"{one_line(text)} matches nobody in the class list: specify a full name, an ID or an address")
 
 
 def _read_file(file: Path, course: Course, lookup: Lookup) -> dict[Student, str]:

@@ -7,14 +7,17 @@ have gone, and the folder must not lack a decision that the output confirms.
 from __future__ import annotations
 
 import contextlib
+import shlex
 import sys
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
+from labgrade.base.program import PROGRAM
 from labgrade.base.terminal import show
 from labgrade.migration import convert_folder
 from labgrade.results.class_results import ClassResults
 from labgrade.results.drafts import complete_drafts
+from labgrade.results.input_table import list_inputs
 from labgrade.results.publish import publish
 from labgrade.store.course import Course
 from labgrade.store.grades_folder import (
@@ -86,4 +89,15 @@ def write_results(
         lines.append(
             f"answer {counted(len(agenda.questions), 'question')} above; until then, these scores are withheld"
         )
+        lines += _ways_back(results.course.folder)
     return [*lines, *steps]
+
+
+def _ways_back(folder: GradesFolder) -> list[str]:
+    """A wrong download or list raises questions about single students, none of which points to the cause."""
+    rows = [row for row in list_inputs(folder) if not row.is_upload and row.id not in folder.decisions.undone]
+    new = [row for row in rows if row.date == folder.date]
+    if len(new) == len(rows):  # nothing would be left
+        return []
+    out = shlex.quote(shown_path(folder.out))
+    return [f"if it was a mistake to pass {row.name}: `{PROGRAM} undo {out} {row.id}`" for row in new]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import shlex
+import shutil
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -15,6 +16,7 @@ from labgrade.commands.decisions import decide_lateness
 from labgrade.commands.folder import for_changing, in_todays_format, open_folder, write_results
 from labgrade.commands.settings import check_python, new_settings, options_for_policy
 from labgrade.results.class_results import ClassResults, Doubts, read_trials
+from labgrade.results.drafts import complete_drafts
 from labgrade.results.texts import closing_table
 from labgrade.running.batch import Batch
 from labgrade.running.progress import run
@@ -27,6 +29,7 @@ from labgrade.store.grades_folder import SETTINGS, FolderSettings, GradesFolder,
 from labgrade.store.intake import add_submissions
 from labgrade.students.meanings import Meanings
 from labgrade.students.roster_columns import title_key
+from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import check_kept_copy
 from labrpc.harness.wording import counted, joined, listed, shown_path, whole_path
 
@@ -36,12 +39,16 @@ def grade(options: argparse.Namespace) -> None:
     with in_todays_format(out, may_be_new=bool(options.submissions)):
         before = read_settings(out) if (out / SETTINGS).exists() else None
         settings, notes = new_settings(options, before, out)
-        folder = open_folder(out, before or settings)
+        folder = GradesFolder(out, before or settings)
         _change_settings(folder, settings, adds_parts=options.add_parts)
         course, notes_on_lists = _with_class_lists(folder, options)
         course, names, notes_on_files = _with_submissions(course, options)
+        if notes_on_drafts := complete_drafts(folder):
+            course = course.updated()
+            names = [name for name in names if name in course.counting]
         news = decide_lateness(course, options.late, options.on_time)
-        _run_and_publish(course, names, options, [*notes, *notes_on_files, *notes_on_lists, *news.values()])
+        notes += [*notes_on_files, *notes_on_lists, *notes_on_drafts, *news.values()]
+        _run_and_publish(course, names, options, notes)
 
 
 def regrade(options: argparse.Namespace) -> None:
@@ -73,20 +80,26 @@ def regrade(options: argparse.Namespace) -> None:
 
 
 def return_grades(options: argparse.Namespace) -> None:
-    with for_changing(options.out) as folder:
+    out = options.out.absolute()
+    with in_todays_format(out):
+        folder = GradesFolder(out, read_settings(out))
         notes: list[str] = []
         if options.policy:
             settings, notes = new_settings(options_for_policy(options.policy, folder), folder.settings, folder.out)
             _change_settings(folder, settings, adds_parts=False)
         course, notes_on_lists = _with_class_lists(folder, options)
+        if notes_on_drafts := complete_drafts(folder):
+            course = course.updated()
         news = decide_lateness(course, options.late, options.on_time)
         results = ClassResults(course)
         folder.save()
         # An upload after each of several answers would leave the staff with as many files to import.
         is_answer = not options.roster and any([options.policy, options.column, options.status, options.groups, news])
-        writes_upload = not (is_answer and results.has_questions)
+        is_mistake = options.roster and _may_list_only_extensions(course)
+        writes_upload = not (is_mistake or (is_answer and results.has_questions))
         about = news if news and not (options.roster or options.groups or options.policy) else None
-        show(*notes, *notes_on_lists, *news.values(), *write_results(results, about, writes_upload=writes_upload))
+        notes += [*notes_on_lists, *notes_on_drafts, *news.values()]
+        show(*notes, *write_results(results, about, writes_upload=writes_upload))
 
 
 def _change_settings(folder: GradesFolder, settings: FolderSettings, *, adds_parts: bool) -> None:
@@ -142,10 +155,16 @@ def _notes_on_place(kept: KeptList, course: Course) -> list[str]:
         if kept not in course.folder.lists.new:
             return [f"the folder already has this list, {counts}. If it is current, run {undo}, and pass it again"]
         return [f"the times in {own} show that it is an old download, {counts}"]
-    lacks_submitters = len(course.matches.students) < len(course.counting)
-    if roster and not roster.platform and "extension" in roster.columns.values() and lacks_submitters:
+    if roster is course.roster and _may_list_only_extensions(course):
         return [f"{own} is the class list now. If it has only extensions, run {undo}, and pass it to `extend --file`"]
     return []
+
+
+def _may_list_only_extensions(course: Course) -> bool:
+    roster = course.roster
+    if not roster or roster.platform or "extension" not in roster.columns.values():
+        return False
+    return len(course.matches.students) < len(course.counting)
 
 
 def _with_submissions(course: Course, options: argparse.Namespace) -> tuple[Course, list[str], list[str]]:
@@ -171,14 +190,13 @@ def _run_and_publish(
     """Save the inputs, run the missing trials of some submissions, and write the results of the class."""
     folder, trials = course.folder, read_trials(course)
     runnable = [name for name in names if (s := course.counting[name].submission).kept_copy or s.reason]
-    for name in runnable:
-        graded = trials.submissions[name]
-        counts = trials.counts([graded])
-        if anew or graded.outdated or counts.done < counts.total:
-            check_kept_copy(graded.submission)
+    refusals = _refusals_of_copies(trials, runnable, anew=anew)
+    if refusals and anew:
+        raise GradingError(". ".join(refusals.values()))
+    runnable = [name for name in runnable if name not in refusals]  # the rest of the class need not wait
     batch = Batch(trials, runnable, folder.originals())
     folder.save()
-    notes = [*notes, *batch.prepare(anew=anew), *batch.news()]
+    notes = [*notes, *refusals.values(), *batch.prepare(anew=anew), *batch.news()]
     counts = batch.counts()
     show(*notes, *(Doubts(course).texts() if counts.done < counts.total else ()))
     try:
@@ -194,8 +212,23 @@ def _run_and_publish(
     writes_upload = not anew and options.roster is not None and not results.has_questions
     next_steps = write_results(results, names if anew else None, writes_upload=writes_upload)
     shown_grades = [g for g in results.grades.values() if not anew or g.name in names]
-    print(*closing_table(shown_grades, course.grading, trials.tests), sep="\n")
+    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
+    print(*closing_table(shown_grades, course.grading, trials.tests, width), sep="\n")
     show(*_notes_on_other_pythons(trials), *next_steps)
+
+
+def _refusals_of_copies(trials: GradedClass, names: Sequence[str], *, anew: bool) -> dict[str, str]:
+    """Check the kept copies that must run, and return the reason for each one that cannot."""
+    refusals = {}
+    for name in names:
+        graded = trials.submissions[name]
+        counts = trials.counts([graded])
+        try:
+            if anew or graded.outdated or counts.done < counts.total:
+                check_kept_copy(graded.submission)
+        except Refused as e:
+            refusals[name] = str(e)
+    return refusals
 
 
 def _notes_on_other_pythons(trials: GradedClass) -> list[str]:

@@ -12,7 +12,7 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.store.grades_folder import UPLOADS, GradesFolder
-from labgrade.store.uploads import Upload, recording
+from labgrade.store.uploads import Upload, UploadRow, recording
 
 BEFORE_ALL_LISTS = datetime(1969, 1, 1, tzinfo=UTC)
 
@@ -44,13 +44,13 @@ def _from_cells(row: dict[str, str]) -> dict[str, str | None]:
 
 
 def as_uploads(offers: Iterable[Offer]) -> list[Upload]:
-    scores: defaultdict[tuple[int, datetime, str], dict[str, float]] = defaultdict(dict)
+    rows: defaultdict[tuple[int, datetime, str], dict[str, UploadRow]] = defaultdict(dict)
     for offer in offers:
-        scores[offer.upload, offer.class_list or BEFORE_ALL_LISTS, offer.column][offer.student] = offer.score
+        rows[offer.upload, offer.class_list or BEFORE_ALL_LISTS, offer.column][offer.student] = UploadRow(offer.score)
     uploads = []
-    for number, key in enumerate(sorted(scores), 1):
+    for number, key in enumerate(sorted(rows), 1):
         _, date, column = key
-        uploads.append(Upload(date, column, scores[key], offer=number))
+        uploads.append(Upload(date, column, rows[key], offer=number))
     return uploads
 
 

@@ -100,7 +100,7 @@ def make_agenda(results: ClassResults) -> Agenda:
     return Agenda(
         questions=[*results.texts(), *_questions_about_grades(results)],
         notes=list_notes(results),
-        replacements=[f"{each.label}: {each.grade or 'no grade'} by {each.score:g}" for each in replaced],
+        replacements=list(map(_describe_replacement, replaced)),
         to_contact=[_message_about(g, results) for g in grades if could_not_be_graded(g) and not g.withheld],
         missing=[] if results.about_class else _missing_submissions(results, everybody),
         similar=_similar_submissions(results),
@@ -112,6 +112,11 @@ def make_agenda(results: ClassResults) -> Agenda:
         removed=[f"{name} ({names})" if (names := everybody.names(name)) else name for name in sorted(course.removed)],
         out=shlex.quote(shown_path(course.out)),
     )
+
+
+def _describe_replacement(entry: GradebookEntry) -> str:
+    grade = f"the uploaded {entry.last_uploaded:g}" if entry.is_unconfirmed else entry.grade or "no grade"
+    return f"{entry.label}: {grade} by {entry.score:g}"
 
 
 def _questions_about_grades(results: ClassResults) -> list[str]:
@@ -128,8 +133,9 @@ def _question_about(asked: Sequence[GradebookEntry], results: ClassResults) -> s
     reason = f"; {first.why_by_name}" if first.why_by_name else ""
     lines = [f"{first.label} has no score yet: {first.describe()}{reason}"]
     if len(asked) > 1:
-        lines = [f"{len(asked)} students have no score yet{reason}. To answer for some, pass only their NAMEs"]
+        lines = [f"{len(asked)} students have no score yet, because their grades conflict{reason}"]
         lines += [f"  {each.label}: {each.describe()} (NAME: {name})" for each, name in zip(asked, names, strict=True)]
+        lines.append("To answer for some of them, pass only their NAMEs")
     answers = [f"To upload the lab's score: `{PROGRAM} accept {out} {who}`"]
     if not all(each.is_about_upload for each in asked):
         answers.append(f"To keep the gradebook's grade: `{PROGRAM} keep {out} {who}`")

@@ -29,6 +29,7 @@ from labgrade.students.unread_parts import question_about_list
 from labrpc.harness.wording import one_line, shown_path
 
 REMOVE_ONE = Answer("To leave out the one that should not count", "remove {out} NAME")
+MEMBER_IN_QUESTION = "the gradebook has a different grade for a member of the group"  # her partners may read this
 EXCUSED = "the gradebook excuses the student"
 
 
@@ -72,6 +73,8 @@ class Doubts:
         if not (roster and column):
             return None
         if question := question_about_list(roster, self.course.grading):
+            return question
+        if question := doubts.about_column(self.course):
             return question
         platform = roster.platform
         fix = f"Give the assignment points on {platform.title}" if platform else "Write a number such as 100"
@@ -200,7 +203,7 @@ class ClassResults(Doubts):
         elif g.name in self.questions:
             g.withheld = self.questions[g.name].problem
         elif asked := [each for each in entries if each.state == "open"]:
-            g.withheld = f"{asked[0].label}: {asked[0].describe()}" if len(entries) > 1 else asked[0].describe()
+            g.withheld = MEMBER_IN_QUESTION if len(students) > 1 else asked[0].describe()
         elif not could_not_be_graded(g):
             g.final_score = g.score
         kept = [each for each in entries if each.state == "kept"]

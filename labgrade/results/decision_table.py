@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from datetime import date
 from typing import NamedTuple
 
 from labgrade.base.delay import describe_hours
 from labgrade.results.class_results import ClassResults
 from labgrade.results.input_table import list_inputs
+from labgrade.results.upload.rules import GradebookEntry
 from labgrade.store import decisions as kinds
 from labgrade.store.decisions import AboutFiles, AboutGrade, AboutSubmission, Decision
 from labgrade.store.extensions import find_student
@@ -29,11 +30,11 @@ def list_decisions(results: ClassResults) -> list[DecisionRow]:
     entries = results.course.decisions.with_lines()
     last_lines = {_subject_of(decision, results): line for line, decision in entries}
     inputs = {row.id: row.text for row in list_inputs(results.course.folder)}
-    answers = {entry.answer for entry in results.all_entries}
+    by_student = {entry.key: entry for entry in results.all_entries}
     for line, decision in entries:
         text = _describe(decision, results, inputs)
         last_line = last_lines[_subject_of(decision, results)]
-        end = f"line {last_line} overrides it" if last_line != line else _why_ended(decision, results, answers)
+        end = f"line {last_line} overrides it" if last_line != line else _why_ended(decision, results, by_student)
         day = f"{decision.at:%Y-%m-%d}" if isinstance(decision.at, date) else ""
         signature = ", ".join(filter(None, [one_line(decision.by), day, shown(decision.reason)]))
         rows.append(DecisionRow(_student_of(decision, results), text, signature, line, end))
@@ -116,15 +117,10 @@ def _describe(decision: Decision, results: ClassResults, inputs: Mapping[str, st
     raise AssertionError(decision)
 
 
-def _why_ended(decision: Decision, results: ClassResults, answers: Collection[Decision | None]) -> str:
-    """`answers` are the decisions about grades that count."""
-    if isinstance(decision, AboutGrade) and decision not in answers:
-        for entry in results.all_entries:
-            has_arrived = (
-                isinstance(decision, kinds.Replace) and entry.score == decision.score and entry.state == "same"
-            )
-            if entry.key == decision.student and not has_arrived:
-                return f"{entry.describe()} now"
+def _why_ended(decision: Decision, results: ClassResults, by_student: Mapping[str, GradebookEntry]) -> str:
+    if isinstance(decision, AboutGrade) and (entry := by_student.get(decision.student)):
+        has_arrived = isinstance(decision, kinds.Replace) and entry.score == decision.score and entry.state == "same"
+        return "" if entry.answer == decision or has_arrived else f"{entry.describe()} now"
     if not isinstance(decision, AboutFiles):
         return ""
     if decision.submission not in results.course.everybody:
@@ -132,6 +128,8 @@ def _why_ended(decision: Decision, results: ClassResults, answers: Collection[De
     current = results.course.everybody[decision.submission]
     if not any(s.content.startswith(decision.files) for s in (current.upload, current.submission, current.timed)):
         return "the student has other files now"
+    if isinstance(decision, kinds.Correct) and not current.submission.content.startswith(decision.instead):
+        return "other files count now"
     attempts = results.attempts.get(current.name, ())
     if isinstance(decision, kinds.Late) and not results.late_work.decision(current, attempts):
         return f"the extension is {results.late_work.extension(current, attempts)} now"

@@ -5,6 +5,7 @@ The staff sees only the first question about each submission, because its answer
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Sequence
 
 from labgrade.base.questions import Answer, Question, grade_new_download, pass_new_list, take_back
@@ -12,14 +13,16 @@ from labgrade.platforms.common import NOT_HANDED_IN
 from labgrade.results.attempts import Attempts, topic_of_attempt
 from labgrade.results.grades import Grade, describe_doubt, is_finished, is_of_test_student, uploaded_names
 from labgrade.results.hidden_reads import question_about_hidden_reads
+from labgrade.results.late_work import NO_TIME
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current, topic_of_rival
 from labgrade.store.decisions import DIGITS, Choose, Correct, Late
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.places import download_id
 from labgrade.students.lateness import DECIDE, Lateness
+from labgrade.students.roster_columns import title_key
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, shown_path, whole_path
+from labrpc.harness.wording import listed, one_line, shown_path, whole_path
 
 ACCEPT = "accept {out} {names}"
 CHOOSE = "regrade {out} {name} --file"
@@ -29,6 +32,23 @@ RUN_TRIALS = Answer("To run them", "grade --out {out}")
 
 def first_open(course: Course, current: Current, questions: Iterable[Question]) -> Question | None:
     return next((each for each in questions if not (each.topic and course.is_confirmed(current, each.topic))), None)
+
+
+def about_column(course: Course) -> Question | None:
+    """Ask if the class list is for another assignment than the uploads, unless the staff has named its column."""
+    column, current = course.column, course.lists.current
+    uploaded = {upload.column for upload in course.folder.uploads if upload.rows} - {""}
+    if not (column and current and column.assignment and uploaded) or column.assignment in uploaded:
+        return None
+    if column.title == course.grading.assignment or title_key(column.title) in course.decisions.meanings.columns:
+        return None
+    kept = next(each for each in course.folder.lists.newest_first() if each.date == current.date)
+    answers = (
+        take_back("If it is the wrong list", kept.id),
+        Answer("If the scores belong there", "return {out} --column", shlex.quote(f"{one_line(column.title)}=Score")),
+    )
+    problem = f"{current.roster.file} has {one_line(column.title)!r}, but earlier uploads were for another assignment"
+    return Question(problem, answers)
 
 
 def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts]) -> Iterator[Question]:
@@ -43,7 +63,7 @@ def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts])
         problem = f"the last export has earlier groups again, which differ from those in {_folder_of(later)}"
         undo = take_back("If it is an old export", download_id(current.upload.date))
         yield Question(problem, (undo, confirm), f"the group is not that of {download_id(later.date)}")
-    if any(each.has_no_attempt_for_files for each in attempts) and not _is_chosen(course, current):
+    if any(each.has_no_attempt_for_files for each in attempts) and not is_corrected(course, current):
         download = download_id(current.dates_of(current.upload)[0])
         choices = (
             pass_new_list("If the worksheet is older than the files, pass a new one"),
@@ -52,6 +72,7 @@ def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts])
             take_back("If it is an old download", download),
         )
         yield Question("the files have changed, but the worksheet shows no new attempt", choices, UNLISTED_FILES)
+    yield from _about_ended_correction(course, current)
     yield from _about_status(course, current, attempts)
     for row in (each.now.student for each in attempts if each.has_newer_files):
         answers = [
@@ -87,12 +108,13 @@ def _about_rival(current: Current, rival: Submission) -> Question:
         )
         return Question(problem, choices, topic)
     problem = f"{_folder_of(rival)} has earlier files again, after {_folder_of(graded)} had other ones"
-    choices = (
-        Answer("If it is an old download, and the later files count", ACCEPT),
+    ways = (
+        take_back("If it is an old download", rival_id),
+        Answer("To keep the later files, and the rest of this download", ACCEPT),
         take_back("If the download with the later files was a mistake", graded_id),
         Answer("If the student has gone back to the earlier files", CHOOSE, rival_id),
     )
-    return Question(problem, choices, topic)
+    return Question(problem, ways, f"{topic} in the download {rival_id}")  # a later one may be the student's own act
 
 
 def is_edited(current: Current) -> bool:
@@ -105,7 +127,7 @@ def _folder_of(s: Submission) -> str:
     return whole_path(shown_path(s.path.parent))
 
 
-def _is_chosen(course: Course, current: Current) -> bool:
+def is_corrected(course: Course, current: Current) -> bool:
     return course.decisions.latest(current.name, current.upload.content, Correct) is not None
 
 
@@ -121,6 +143,22 @@ def _group_between_equal_exports(course: Course, current: Current) -> Submission
             if first_seen < other.date < upload.date and other.receipt and other.receipt.students != students:
                 return other
     return None
+
+
+def _about_ended_correction(course: Course, current: Current) -> Iterator[Question]:
+    """A commit that changes only a README ends a correction, although the student has not repaired her solution."""
+    if is_corrected(course, current):
+        return
+    for s in current.with_same_solution:
+        if correction := course.decisions.latest(s.name, s.content, Correct):
+            if correction.instead != correction.files:
+                answers = (
+                    Answer("To keep the correction", CHOOSE, correction.instead),
+                    Answer("To grade the student's own files", ACCEPT),
+                )
+                problem = "the staff has corrected this solution, and only other files have changed since"
+                yield Question(problem, answers, "the correction has ended")
+            return
 
 
 def _about_status(course: Course, current: Current, attempts: Sequence[Attempts]) -> Iterator[Question]:
@@ -185,7 +223,10 @@ def about_score(
         yield from _about_choices(course, current, graded_class, g)
         if question := question_about_hidden_reads(graded, grading):
             yield question
-    if (g.score or g.penalty) and not (lateness.delay.has_known_cost(grading.late_penalty) or is_of_test_student(g)):
+    is_asked_for_all = lateness.question == NO_TIME  # that answer also holds for a later regrade of work without points
+    if (g.score or g.penalty or is_asked_for_all) and not (
+        lateness.delay.has_known_cost(grading.late_penalty) or is_of_test_student(g)
+    ):
         yield lateness.question
     former = (current.correction or current.upload).former_score
     if former is not None and former != g.score:

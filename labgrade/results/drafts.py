@@ -1,7 +1,7 @@
 """Complete the decisions that the staff has written by hand.
 
-Such an entry has a kind, a name, perhaps a value, and a reason. It is about the files and the grade that the folder has
-when a command first reads it, so that command adds them to the entry.
+Such an entry has a kind, a name, perhaps a value, and a reason. It is about the files and the grade that count after
+the next command, so that command adds them to the entry.
 """
 
 from __future__ import annotations
@@ -12,27 +12,35 @@ import msgspec
 
 from labgrade.base.errors import GradingError
 from labgrade.results.class_results import ClassResults
+from labgrade.results.input_table import list_inputs
 from labgrade.store.course import Course
 from labgrade.store.decisions import (
     DIGITS,
     NAME_KEYS,
+    AboutFiles,
     AboutGrade,
     Choose,
     Confirm,
     Correct,
     Decision,
     Draft,
+    Extension,
     Late,
     OnTime,
     Replace,
+    Undo,
 )
-from labgrade.store.grades_folder import GradesFolder
+from labgrade.store.grades_folder import DECISIONS, GradesFolder
 from labgrade.students.score_column import plain_grade
-from labrpc.harness.wording import listed
+from labrpc.harness.wording import listed, one_line
 
 
-def complete_drafts(folder: GradesFolder) -> None:
-    """Raises GradingError with the line of an entry that fits nobody. `folder.save` writes the result."""
+def complete_drafts(folder: GradesFolder) -> list[str]:
+    """Return a note for each completed entry. `folder.save` writes them. Raises GradingError with a mistake's line."""
+    _check_undone(folder)
+    extensions = [line for line, each in folder.decisions.with_lines() if isinstance(each, Extension)]
+    folder.decisions.add_comments(extensions)
+    notes: list[str] = []
     for is_answer in False, True:  # an answer is about the score that the other decisions give
         drafts = {
             line: each
@@ -51,6 +59,24 @@ def complete_drafts(folder: GradesFolder) -> None:
             except msgspec.ValidationError as e:
                 raise folder.decisions.error(line, f"this entry is not valid: {e}") from None
         folder.decisions.complete(completed)
+        notes += map(_describe, completed.values())
+    return notes
+
+
+def _check_undone(folder: GradesFolder) -> None:
+    undone = {line: each.id for line, each in folder.decisions.with_lines() if isinstance(each, Undo)}
+    known = {row.id for row in list_inputs(folder)} if undone else set()
+    for line, id in undone.items():
+        if id not in known:
+            raise folder.decisions.error(line, f"there is no input or upload {one_line(id)}")
+
+
+def _describe(decision: Decision) -> str:
+    start = f"the new entry {decision.__struct_config__.tag!r} in {DECISIONS} is about"
+    if isinstance(decision, AboutGrade):
+        return f"{start} the grade {decision.grade or '(none)'} of {decision.name}, and the score {decision.score:g}"
+    assert isinstance(decision, AboutFiles)
+    return f"{start} the present files of {decision.submission}"
 
 
 def _complete(draft: Draft, results: ClassResults) -> Decision:
@@ -86,7 +112,10 @@ def _complete(draft: Draft, results: ClassResults) -> Decision:
 
 
 def _keys_of_grade(text: str, written: dict[str, Any], results: ClassResults) -> dict[str, Any]:
-    entries = [each for each in results.entries_called(text) if each.state != "same"]
+    is_accept = written["kind"] == Replace.__struct_config__.tag
+    entries = [
+        each for each in results.entries_called(text) if each.has_grade_to_keep or (each.state == "open" and is_accept)
+    ]
     if len(entries) != 1:
         problem = "name one member of the group" if entries else "the class list has no conflicting grade"
         raise GradingError(f"{text}: {problem}")
@@ -95,6 +124,6 @@ def _keys_of_grade(text: str, written: dict[str, Any], results: ClassResults) ->
         raise GradingError(f"{text}: {entry.describe()}. Enter the grade on the platform, and pass a new class list")
     keys: dict[str, Any] = {"student": entry.key, "name": entry.label, "grade": entry.grade, "score": entry.score}
     keys["column"] = results.rules.assignment
-    if written["kind"] == Replace.__struct_config__.tag:
+    if is_accept:
         keys["class_list"] = results.rules.list_date
     return keys

@@ -17,7 +17,13 @@ from labrpc.harness.wording import counted, shown_path, whole_path
 class InputRow(NamedTuple):
     date: datetime
     id: str
-    text: str
+    name: str  # such as "the download week1"
+    contents: str = ""
+    is_upload: bool = False
+
+    @property
+    def text(self) -> str:
+        return f"{self.name}, with {self.contents}" if self.contents else self.name
 
 
 def list_inputs(folder: GradesFolder) -> list[InputRow]:
@@ -28,13 +34,15 @@ def list_inputs(folder: GradesFolder) -> list[InputRow]:
     rows = []
     for seconds, by_name in downloads.items():
         place = Path(os.path.commonpath([s.path for s in by_name.values()]))
-        text = f"the download {whole_path(shown_path(place))}, with {counted(len(by_name), 'submission')}"
-        rows.append(InputRow(datetime.fromtimestamp(seconds, UTC), download_id(seconds), text))
+        name, contents = f"the download {whole_path(shown_path(place))}", counted(len(by_name), "submission")
+        rows.append(InputRow(datetime.fromtimestamp(seconds, UTC), download_id(seconds), name, contents))
     for kept in folder.lists.kept:
-        text = f"the {'list of groups' if kept.is_groups else 'class list'} {whole_path(shown_path(kept.path))}"
-        rows.append(InputRow(kept.date, kept.id, text))
+        name = f"the {'list of groups' if kept.is_groups else 'class list'} {whole_path(shown_path(kept.path))}"
+        rows.append(InputRow(kept.date, kept.id, name))
     for upload in folder.all_uploads:
         if not upload.offer:
-            contents = f"{counted(len(upload.scores), 'score')} and {counted(len(upload.pages), 'page')}"
-            rows.append(InputRow(upload.date, upload.id, f"the upload {UPLOADS}/{upload.name}, with {contents}"))
+            contents = f"{counted(len(upload.rows), 'score')} and {counted(len(upload.pages), 'page')}"
+            rows.append(
+                InputRow(upload.date, upload.id, f"the upload {UPLOADS}/{upload.name}", contents, is_upload=True)
+            )
     return sorted(rows, key=lambda row: row.date)

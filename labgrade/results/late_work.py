@@ -63,7 +63,9 @@ OLD_LIST = Question(
     topic="class list",
 )
 NO_ROW = Question("no class list shows when the graded files were submitted", DECIDE)
-LATE_BEFORE = Question("earlier files counted as late, and nothing shows the time of these", (LATE_ANSWER, *DECIDE))
+LATE_BEFORE = Question(
+    "it counted as late before its files or its deadline changed, and nothing shows its time", (*DECIDE, LATE_ANSWER)
+)
 EMPTY_CELL = Question(
     "the class list has no time under Submitted", (pass_new_list("Add the time, and pass the list"), *DECIDE)
 )
@@ -97,7 +99,9 @@ class LateWork:
 
     def decision(self, current: Current, attempts: Sequence[Attempts]) -> AboutFiles | None:
         """The staff's word about the lateness of these files, unless a later extension has ended it."""
-        decision: AboutFiles | None = self._course.decisions.latest(current.name, current.timed.content, Late, OnTime)
+        decision: AboutFiles | None = None
+        for s in (current.timed, *current.with_same_solution):
+            decision = decision or self._course.decisions.latest(current.name, s.content, Late, OnTime)
         if isinstance(decision, Late) and self.extension(current, attempts) not in (NO_EXTENSION, decision.extension):
             return None
         return decision
@@ -122,7 +126,8 @@ class LateWork:
             lists_extensions = "extension" in each.now.roster.columns.values()
             if lists_extensions or self._own_deadlines(each).extension:
                 return
-        topic = f"all extensions on Gradescope are known for the download {_first_download(current)}"
+        download = download_id(current.dates_of(current.timed)[0])
+        topic = f"all extensions on Gradescope are known for the download {download}"
         yield replace(UNSEEN_EXTENSIONS, topic=topic)
 
     def _own_deadlines(self, attempts: Attempts) -> OwnDeadlines:
@@ -159,10 +164,11 @@ class LateWork:
             return Lateness(ANY_DELAY, question=LATE_BEFORE)
         if not (self._due and self._grading.late_penalty):
             return WITHOUT_TIME
-        topic = f"the new files in the download {_first_download(current)} are on time"
-        if self._course.is_confirmed(current, topic):
+        dates = [current.dates_of(s)[0] for s in (current.timed, *current.with_same_solution)]
+        topics = [f"the new files in the download {download_id(date)} are on time" for date in dates]
+        if any(self._course.is_confirmed(current, topic) for topic in topics):
             return Lateness(ON_TIME)
-        return Lateness(ANY_DELAY, question=replace(NO_TIME, topic=topic))
+        return Lateness(ANY_DELAY, question=replace(NO_TIME, topic=topics[0]))
 
     def _by_receipt(self, current: Current, attempts: Sequence[Attempts]) -> Lateness | None:
         """A group on Gradescope hands in at one moment, and the latest deadline of its members counts."""
@@ -257,10 +263,6 @@ def question_about_due(everybody: Collection[Lateness], due: datetime | None) ->
     answers = pass_policy("If it is wrong, correct it, and pass the policy"), Answer("If it is right", ACCEPT_FOR_ALL)
     problem = f"nobody has handed in by the policy's `due`, {describe_deadline([due])}"
     return Question(problem, answers, f"the deadline {write_date(due)} is right", is_for_all=True)
-
-
-def _first_download(current: Current) -> str:
-    return download_id(current.dates_of(current.timed)[0])
 
 
 def _unknown_hours(advice: str) -> Question:

@@ -31,6 +31,7 @@ def list_notes(results: ClassResults) -> list[str]:
         *_on_lateness(results, out),
         *_on_missing_rows(results, out),
         *_on_skipped_rows(results),
+        *_on_withdrawn_scores(results),
     ]
 
 
@@ -159,6 +160,21 @@ def _on_skipped_rows(results: ClassResults) -> Iterator[str]:
     earlier = next((other.platform for _, other in results.course.lists.lists if other.platform), None)
     if earlier and not platform:
         yield f"{earlier.title} cannot import scores.csv, because {roster.file} is newer than its {earlier.list_name}"
+
+
+def _on_withdrawn_scores(results: ClassResults) -> Iterator[str]:
+    """A submission may have been removed, taken back or assigned to somebody else after the import of its score."""
+    course, names = results.course, {}
+    for student in course.roster.students if course.roster else ():
+        own = course.matches.submissions.get(student.who, ())
+        has_score_or_question = any(results.entries[name] or name in results.questions for name in own)
+        if results.rules.has_uploaded_grade(student) and not (has_score_or_question or results.about_class):
+            names[student.who] = student.label
+    if names:
+        yield (
+            f"the gradebook still has the uploaded scores of {joined_names(list(names.values()))}, which no longer "
+            "count. An upload clears no grade, so change these on the platform"
+        )
 
 
 def _with_identifier(student: Student) -> str:

@@ -129,8 +129,8 @@ def how_to_get_facts(failure: Failure | HuntResult) -> str:
     return f"To see which lines changed your servers' fields, {' and '.join(steps) or 'run this command'}."
 
 
-def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str]) -> list[str]:
-    """A row for each submission, with its first failure."""
+def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str], width: int = 0) -> list[str]:
+    """A row for each submission, with its first failure. `width` is the terminal's, or 0 for a pipe."""
     paper, named = grading.paper != "off", any(g.names for g in grades)
     titles = [test.removeprefix("Test") for test in tests]
 
@@ -146,15 +146,27 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str
         else:
             score = f"{round(points, 2):g}/{g.max_score:g}"
         counts = [f"{t.passed}/{t.trials}" for t in g.tests]
-        details = "; ".join(filter(None, [g.kept and f"kept: {g.kept}", g.lateness, first_failure(g)[:MESSAGE]]))
+        details = "; ".join(
+            filter(
+                None, [g.withheld and "withheld", g.kept and f"kept: {g.kept}", g.lateness, first_failure(g)[:MESSAGE]]
+            )
+        )
         rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", details))
     submitted = counted(len(grades), "submission")
     trials = grading.describe_trials(t.test for g in grades[:1] for t in g.tests)
     heading = f"{submitted}, {trials} starting at seed {grading.seed}, {grading.mode}:"
-    lines = [heading, *table(rows, left=2 if named else 1)]
+    left = 2 if named else 1
+    lines = [heading, *(_fitted_table(rows, left, width) if width else table(rows, left=left))]
     if loads := sum(t.loads for g in grades for t in g.tests):
         lines += ["", f"rerun because the machine was too busy to judge: {counted(loads, 'trial')}"]
     return lines
+
+
+def _fitted_table(rows: list[list[str]], left: int, width: int) -> list[str]:
+    """Leave out the columns after the score if they do not fit, and shorten the last one. The pages have it all."""
+    if max(map(len, table([row[:-1] for row in rows], left=left))) > width:
+        rows = [[*row[: left + 1], row[-1]] for row in rows]
+    return [line if len(line) <= width else f"{line[: width - 4]} ..." for line in table(rows, left=left)]
 
 
 def _unchecked(g: Grade) -> list[str]:

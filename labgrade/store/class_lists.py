@@ -60,6 +60,7 @@ class ClassLists:
     def __init__(self, folder: Path, kept: list[KeptList], decisions: Decisions) -> None:
         self.kept = kept  # also those that the staff has taken back
         self.new: list[KeptList] = []  # those that this command has added
+        self.was_passed = False  # whether this command has passed a class list, even a known one
         self._folder = folder
         self._decisions = decisions
         self._unsaved: dict[str, bytes] = {}  # by digest
@@ -68,6 +69,7 @@ class ClassLists:
         """Add a list, unless it is known. Raises GradingError if it cannot be read."""
         data = read_list(file)
         roster = Roster(data, file.name, self._decisions.meanings)
+        self.was_passed |= not is_groups
         digest = hashlib.sha256(data).hexdigest()
         for known in self.newest_first(is_groups=is_groups):
             if known.digest == digest:

@@ -10,13 +10,15 @@ two versions of one upload differ, because then somebody has edited a download.
 
 from __future__ import annotations
 
+import functools
+import itertools
 from collections import defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from labgrade.store.decisions import DIGITS, Assign, Choose, Confirm, Correct, Decisions
 from labgrade.students.readings import NameReader
-from labgrade.submissions.submission import Submission, with_chosen
+from labgrade.submissions.submission import Submission, has_same_solution, with_chosen
 
 
 @dataclass(frozen=True)
@@ -54,6 +56,17 @@ class Current:
         """The dates of the downloads that had other files before the upload."""
         first = next(k for k, each in enumerate(self.versions) if each.content == self.upload.content)
         return [each.date for each in self.versions[:first] if each.date < self.versions[first].date]
+
+    @functools.cached_property
+    def with_same_solution(self) -> list[Submission]:
+        """The versions right before the upload that differ only in files that are not graded, the newest first.
+
+        Anybody may push to a repository, such as the staff with its feedback. On a platform, each upload is an attempt.
+        """
+        if self.upload.is_from_platform:
+            return []
+        earlier = {s.content: s for s in reversed(self.versions) if s.date in self.earlier_dates}
+        return list(itertools.takewhile(lambda s: has_same_solution(s, self.upload), earlier.values()))
 
     def may_be_left_over(self, piece: str) -> bool:
         """Whether a download that was unpacked over an earlier one has added a rival of the piece's graded file."""
@@ -99,10 +112,13 @@ def _current_of(
     name = upload.name
     rival = rival or _attempt_gone_back_to(versions, upload, decisions)
     graded, timed, correction, is_chosen = upload, upload, None, False
-    if decision := decisions.latest(name, upload.content, Correct):
-        rival = None
-        is_chosen = upload.content.startswith(decision.instead)
-        if not is_chosen:
+    if corrections_of_upload := decisions.about(name, upload.content, Correct):
+        decision = corrections_of_upload[-1]
+        named = {each.instead for each in corrections_of_upload}
+        is_chosen = upload.content[:DIGITS] in named
+        if rival and _is_settled(rival, upload, named):
+            rival = None
+        if not upload.content.startswith(decision.instead):
             own = [each for each in versions if each.content.startswith(decision.instead)]
             correction = own[-1] if own else corrections.get((name, decision.instead))
             timed = _replaced_upload(versions, upload, decision, decisions)
@@ -116,6 +132,14 @@ def _current_of(
         elif not (each.submitters and any({x.name, x.key}.isdisjoint(each.submitters) for x in submitters)):
             graded = replace(graded, assigned=each.student)
     return Current(graded, upload, timed, versions, correction, rival, is_chosen)
+
+
+def _is_settled(rival: Submission, upload: Submission, named: Collection[str]) -> bool:
+    """Whether `regrade --file` has chosen between two versions, or has replaced both. It has named these digests."""
+    if rival.content[:DIGITS] in named or rival.is_same_attempt(upload):
+        return True
+    # On Gradescope, the staff may have chosen the upload before the rival, a later attempt, was handed in.
+    return upload.content[:DIGITS] in named and not upload.receipt
 
 
 def _attempt_gone_back_to(
@@ -155,8 +179,8 @@ def _last_upload(versions: Sequence[Submission]) -> tuple[Submission, Submission
         time = last.receipt.time
         later = [each for each in versions if time and each.receipt and (each.receipt.time or time) > time]
         same = [each for each in versions if each.is_same_attempt(last)]
-        upload, rival = _newest_of(same or [last])
-        rival = rival or next((each for each in reversed(later) if each.content != upload.content), None)
+        upload, edited = _newest_of(same or [last])
+        rival = next((each for each in reversed(later) if each.content != upload.content), edited)
         return replace(upload, receipt=last.receipt, date=last.date), rival
     number = max(each.upload for each in versions)
     return _newest_of([each for each in versions if each.upload == number])

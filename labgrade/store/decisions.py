@@ -227,7 +227,8 @@ class Decisions:
         self._note(decision)
 
     def complete(self, completed: Mapping[int, Decision]) -> None:
-        """Give the drafts at some lines their missing keys. Call this before `add`."""
+        """Give the drafts at some lines their missing keys."""
+        self.add_comments(completed)
         rows = self.text.split("\n")
         ends = dict(zip(self._lines, [*self._lines[1:], len(rows) + 1], strict=True))
         drafts = {line: each for line, each in self.with_lines() if isinstance(each, Draft)}
@@ -240,8 +241,19 @@ class Decisions:
                 is_replaced = row.partition("=")[0].strip(" \t\"'") in replaced
                 own.append(f"# {row}" if is_replaced else row)
             rows[line : ends[line] - 1] = [*_as_lines(new), *own]
+        unsaved = self._entries[len(self._lines) :]
         self.text = "\n".join(rows)
         self._load()
+        for decision in unsaved:
+            self._note(decision)
+
+    def add_comments(self, lines: Iterable[int]) -> None:
+        """Give the first lines of some entries a comment, so that git can merge them (see `_as_toml`)."""
+        rows, entries = self.text.split("\n"), dict(self.with_lines())
+        for line in lines:
+            if "#" not in rows[line - 1]:
+                rows[line - 1] += _comment_for(entries[line])
+        self.text = "\n".join(rows)
 
     def is_edited(self) -> bool:
         """Whether the file has changed since it was read or saved."""
@@ -302,7 +314,9 @@ class Decisions:
         try:
             table = parse_toml(self.text)
         except ValueError as e:
-            raise GradingError(f"{shown_path(self._file)} is not valid TOML: {e}. Nothing has changed") from None
+            advice = ". If git has joined two entries, separate them" if "overwrite" in str(e) else ""
+            problem = f"{shown_path(self._file)} is not valid TOML: {e}{advice}"
+            raise GradingError(f"{problem}. Nothing has changed") from None
         rows = self.text.split("\n")
         lines = [number for number, row in enumerate(rows, 1) if ENTRY.match(row)]
         entries = table.pop("decision", [])
@@ -358,10 +372,13 @@ def _as_toml(decision: Decision) -> str:
     If two colleagues append entries, git keeps an equal first line, and four equal lines in a row, only once.
     """
     lines = ["[[decision]]", *_as_lines(_keys_of(decision))]
-    comment = hashlib.sha256(ascii(lines).encode()).hexdigest()[:4]
     for number in range(0, len(lines), 3):
-        lines[number] += f"  # {comment}"
+        lines[number] += _comment_for(decision)
     return "\n".join(lines) + "\n"
+
+
+def _comment_for(decision: Decision) -> str:
+    return f"  # {hashlib.sha256(ascii(decision).encode()).hexdigest()[:4]}"
 
 
 def _login() -> str:

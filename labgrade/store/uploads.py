@@ -17,13 +17,18 @@ RECORD = "upload.json"
 UNFINISHED = ".part"
 
 
+class UploadRow(msgspec.Struct, frozen=True):
+    score: float  # on the gradebook's scale
+    name: str = ""
+    grade: str = ""  # that the class list had, and that the score replaces
+
+
 class Upload(msgspec.Struct, frozen=True):
     """The contents of `upload.json`. The files for the platform lie beside it."""
 
     date: datetime  # only a class list with a later date can show whether the upload has arrived
     column: str  # ScoreColumn.assignment
-    scores: dict[str, float]  # on the gradebook's scale, by Student.key
-    names: dict[str, str] = {}  # of these students
+    rows: dict[str, UploadRow]  # by Student.key
     pages: dict[str, str] = {}  # by submission: a digest of the results on its feedback page
     offer: int = 0  # Before 2.1, each command wrote a file to upload, which nobody may have used. This counts them
 

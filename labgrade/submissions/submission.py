@@ -11,6 +11,7 @@ raised: for a full or read-only disk, or for too many open files.
 
 from __future__ import annotations
 
+import filecmp
 import os
 import traceback
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -23,7 +24,7 @@ from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.export_names import group_files, parse_name, plain_name, readings, result_names
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports
-from labgrade.submissions.kept_copy import copy_into, is_intact, keep
+from labgrade.submissions.kept_copy import copy_out, is_intact, keep
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Refused, SubmissionCopy
 from labgrade.submissions.submission_copy import copy_submission
@@ -211,6 +212,15 @@ def _has_late_work(s: Submission, copy: SubmissionCopy) -> bool:
     return any(origin.is_relative_to(upload) for origin in origins for upload in late_uploads)
 
 
+def has_same_solution(one: Submission, other: Submission) -> bool:
+    """Whether the kept copies of two folders have equal candidates for each piece."""
+    if not (one.kept_copy and other.kept_copy) or one.work != other.work:
+        return False
+    names = [name for work in one.work.values() for name in (*work.files, *work.others, *work.strays)]
+    _, different, missing = filecmp.cmpfiles(one.kept_copy, other.kept_copy, names, shallow=False)
+    return bool(names) and not (different or missing)
+
+
 def check_kept_copy(s: Submission) -> None:
     """Raise Refused if somebody has changed or deleted the copy that a grades folder keeps."""
     if s.kept_copy and not is_intact(s.kept_copy, s.digest):
@@ -228,7 +238,7 @@ def take(submission: Submission, destination: Path) -> None:
     """
     if submission.kept_copy:
         check_kept_copy(submission)
-        copy_into(submission.kept_copy, destination)
+        copy_out(submission.kept_copy, destination)
         return
     copy = SubmissionCopy(destination, submission.piece)
     copy_submission(last_attempt(submission.handed_in).files, copy)

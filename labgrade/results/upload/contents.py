@@ -12,7 +12,7 @@ from labgrade.results import gradebooks
 from labgrade.results.class_results import ClassResults
 from labgrade.results.grades import Grade
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, SCORES, UPLOADS
-from labgrade.store.uploads import Upload, recording
+from labgrade.store.uploads import Upload, UploadRow, recording
 
 
 class NextUpload:
@@ -33,19 +33,27 @@ class NextUpload:
         results = self._results
         uploaded: dict[str, str] = {}
         for upload in results.rules.uploads:
-            uploaded |= upload.pages
+            if not self._was_skipped(upload):
+                uploaded |= upload.pages
         names_in_zip = set()
         for name in results.with_feedback:
             entries = results.entries[name]
             if any(entry.state == "reopened" for entry in entries):
                 continue
             name_in_zip = self._name_in_zip(name)
-            has_row = any(entry.has_row for entry in entries)
+            has_further_row = any(entry.has_row and entry.last_uploaded is not None for entry in entries)
             if not name_in_zip or name_in_zip in names_in_zip:
                 self.pages_to_send.append(name)
-            elif has_row or uploaded.get(name) != _digest_of_results(results.grades[name]):
+            elif has_further_row or uploaded.get(name) != _digest_of_results(results.grades[name]):
                 self.pages[name] = name_in_zip
             names_in_zip.add(name_in_zip)
+
+    def _was_skipped(self, upload: Upload) -> bool:
+        """Whether a newer class list shows that none of an upload's rows has arrived."""
+        if not upload.rows or self._results.rules.is_unconfirmed(upload):
+            return False
+        grades = {entry.key: entry.grade for entry in self.rows}
+        return all(grades.get(key) == row.grade for key, row in upload.rows.items())
 
     def _name_in_zip(self, name: str) -> str:
         """The page's name; "" if the platform would give it to nobody, or to a user whose score it is not."""
@@ -58,10 +66,9 @@ class NextUpload:
     def write(self) -> Upload:
         """Add the upload to the folder, which must have today's feedback pages."""
         folder, grades = self._course.folder, self._results.grades
-        scores = {entry.key: entry.score for entry in self.rows}
-        names = {entry.key: entry.label for entry in self.rows}
+        rows = {entry.key: UploadRow(entry.score, entry.label, entry.grade) for entry in self.rows}
         pages = {name: _digest_of_results(grades[name]) for name in self.pages}
-        upload = Upload(folder.date, self._results.rules.assignment, scores, names, pages)
+        upload = Upload(folder.date, self._results.rules.assignment, rows, pages)
         with recording(upload, folder.out / UPLOADS) as place:
             if self.rows:
                 self._write_scores(place / SCORES)
@@ -86,7 +93,7 @@ class NextUpload:
 
 def _digest_of_results(g: Grade) -> str:
     """A page is new if its results are. A new release's wording or layout does not count."""
-    results = g.digest, g.score, g.max_score, g.max_in_class_list, g.kept, [(t.test, t.passed) for t in g.tests]
+    results = g.digest, g.score, g.max_score, g.scaled_max_score, g.kept, [(t.test, t.passed) for t in g.tests]
     return hashlib.sha256(ascii(results).encode()).hexdigest()[:16]
 
 
@@ -98,11 +105,13 @@ def unconfirmed_uploads(results: ClassResults) -> list[Upload]:
 
 def outdated_students(upload: Upload, results: ClassResults) -> list[str]:
     """Return the names of an upload's students whose scores have fallen, or no longer count."""
-    scores = {}
-    for entry in results.all_entries:
-        if (entry.state == "uploaded" or entry.has_row) and results.rules.has_row_for(upload, entry):
-            scores[entry.key] = entry.score
-    return [upload.names[key] for key, score in upload.scores.items() if key not in scores or scores[key] < score]
+    entries = {entry.key: entry for entry in results.all_entries if entry.state == "uploaded" or entry.has_row}
+    names = []
+    for key, row in upload.rows.items():
+        entry = entries.get(key)
+        if entry is None or entry.score < row.score or not results.rules.is_for(row, entry):
+            names.append(row.name)
+    return names
 
 
 def ready_upload(results: ClassResults) -> Upload | None:

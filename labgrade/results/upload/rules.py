@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import itertools
 from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -26,7 +27,7 @@ from labgrade.base.errors import GradingError
 from labgrade.store.class_lists import Row
 from labgrade.store.course import Course
 from labgrade.store.decisions import AboutGrade, Keep, Replace
-from labgrade.store.uploads import Upload
+from labgrade.store.uploads import Upload, UploadRow
 from labgrade.students.score_column import ScoreColumn
 from labgrade.students.student import Student
 
@@ -90,6 +91,11 @@ class GradebookEntry:
         """Whether the question is about an upload that may not have arrived, so that there is no grade to keep."""
         return self.state == "open" and self.is_unconfirmed and (self.last_uploaded or 0) > self.score
 
+    @property
+    def has_grade_to_keep(self) -> bool:
+        """Whether `keep` can answer. An empty grade counts if somebody may have cleared it."""
+        return self.state != "same" and not self.is_about_upload and bool(self.grade or self.why_by_name or self.answer)
+
     def describe(self) -> str:
         if self.is_about_upload:
             return f"the lab's score is {self.score:g}, but you may have uploaded {self.last_uploaded:g}"
@@ -104,7 +110,7 @@ class _Seen(NamedTuple):
 class _Sent(NamedTuple):
     position: int  # among the uploads
     upload: Upload
-    score: float
+    row: UploadRow
 
 
 class UploadRules:
@@ -116,8 +122,8 @@ class UploadRules:
         self.uploads = [each for each in course.folder.uploads if self._is_this_assignment(each.column)]
         self._sent: defaultdict[str, list[_Sent]] = defaultdict(list)
         for position, upload in enumerate(self.uploads):
-            for key, score in upload.scores.items():
-                self._sent[key].append(_Sent(position, upload, score))
+            for key, row in upload.rows.items():
+                self._sent[key].append(_Sent(position, upload, row))
         answers = [each for each in course.decisions.of_kind(AboutGrade) if self._is_this_assignment(each.column)]
         self._answers = {each.student: (position, each) for position, each in enumerate(answers)}
 
@@ -125,11 +131,11 @@ class UploadRules:
         """Whether the staff has passed no list with grades since an upload."""
         return all(date <= upload.date for date in self._columns)
 
-    def has_row_for(self, upload: Upload, entry: GradebookEntry) -> bool:
+    def is_for(self, row: UploadRow, entry: GradebookEntry) -> bool:
         """Whether the row with a student's key is hers. In its own list, the staff may have corrected an ID since."""
         roster = self._course.roster
         is_from_platform = roster is not None and bool(roster.platform)
-        return is_from_platform or upload.names.get(entry.key, entry.label) == entry.label
+        return is_from_platform or row.name == entry.label
 
     def judge(self, entry: GradebookEntry, rows: Sequence[Row], *, is_reopened: bool) -> GradebookEntry:
         """Complete an entry. `rows` are the student's in all class lists, the newest first."""
@@ -139,7 +145,8 @@ class UploadRules:
         seen = [_Seen(x.date, self._columns[x.date].grade(x.student)) for x in rows if x.date in self._columns]
         entry = replace(entry, grade=seen[0].grade if seen else "")
         if sent:
-            entry = replace(entry, last_uploaded=sent[-1].score, is_unconfirmed=self.is_unconfirmed(sent[-1].upload))
+            entry = replace(entry, last_uploaded=sent[-1].row.score)
+            entry = replace(entry, is_unconfirmed=self.is_unconfirmed(sent[-1].upload))
         by_upload = self._by_unconfirmed_upload(entry, sent[-1]) if entry.is_unconfirmed else None
         is_equal = self._is_equal(entry.grade, entry.score)
 
@@ -161,8 +168,10 @@ class UploadRules:
             return replace(entry, state="row")
         if not was_kept and self._is_own_lower_score(entry, sent, seen):
             return replace(entry, state="row")
-        why_by_name = "the staff has kept this student's grade before" if isinstance(answer, Keep) else ""
-        return replace(entry, state="open", why_by_name=why_by_name)
+        is_own = any(self._is_equal(entry.grade, each.row.score) for each in sent)
+        if was_kept or (isinstance(answer, Keep) and not is_own):
+            return replace(entry, state="open", why_by_name="the staff has kept this student's grade before")
+        return replace(entry, state="open")
 
     def _still_holds(self, answer: Replace, entry: GradebookEntry, seen: Sequence[_Seen], *, is_reopened: bool) -> bool:
         """An `accept` is used up once a later list shows another grade, or a new attempt."""
@@ -177,11 +186,13 @@ class UploadRules:
 
     def _by_unconfirmed_upload(self, entry: GradebookEntry, last: _Sent) -> State | None:
         """Return the state that follows from an upload which no list has followed; None if the grade decides."""
-        if entry.score < last.score:
+        if entry.score < last.row.score:
             return "open"
         if last.upload.offer:  # of an earlier release, so that nobody may have imported it
-            return "row" if entry.score > last.score and self._is_equal(entry.grade, entry.score) else None
-        is_sent = entry.score == last.score and self.has_row_for(last.upload, entry)
+            return "row" if entry.score > last.row.score and self._is_equal(entry.grade, entry.score) else None
+        if entry.grade != last.row.grade:  # it was made from another list, before an `undo` or a merge in git
+            return None
+        is_sent = entry.score == last.row.score and self.is_for(last.row, entry)
         return "uploaded" if is_sent else "row"
 
     def _may_be_cleared(self, entry: GradebookEntry, seen: Sequence[_Seen]) -> bool:
@@ -194,11 +205,25 @@ class UploadRules:
         return has_changed_after_upload or any(each.grade for each in seen)
 
     def _is_own_lower_score(self, entry: GradebookEntry, sent: Sequence[_Sent], seen: Sequence[_Seen]) -> bool:
-        """Look back to the last upload that a list has shown. Only a person can bring an older score back."""
-        for _, upload, score in reversed(sent):
-            if any(each.date > upload.date and self._is_equal(each.grade, score) for each in seen):
-                return self._is_equal(entry.grade, score) and score < entry.score
+        """Whether the grade comes from the last upload that a list has shown, and nobody has changed it since."""
+        for _, upload, row in reversed(sent):
+            since = [each.grade for each in seen if each.date > upload.date]  # the newest first
+            shows_score = [self._is_equal(grade, row.score) for grade in since]
+            if not any(shows_score):
+                continue
+            unchanged = len(list(itertools.takewhile(bool, shows_score)))  # the lists since the import
+            is_untouched = all(grade == row.grade or self._is_own(grade, sent, upload) for grade in since[unchanged:])
+            return unchanged > 0 and is_untouched and row.score < entry.score
         return False
+
+    def _is_own(self, grade: str, sent: Sequence[_Sent], later: Upload) -> bool:
+        """Whether a grade is the score of an upload before a later one."""
+        return any(self._is_equal(grade, each.row.score) for each in sent if each.upload.date < later.date)
+
+    def has_uploaded_grade(self, student: Student) -> bool:
+        """Whether a student's grade is her last uploaded score."""
+        sent = self._sent.get(student.key)
+        return bool(sent and self._column and self._is_equal(self._column.grade(student), sent[-1].row.score))
 
     @functools.cached_property
     def _columns(self) -> dict[datetime, ScoreColumn]:

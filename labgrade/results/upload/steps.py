@@ -25,7 +25,9 @@ class UploadSteps:
     def after_writing(self, upload: Upload, contents: NextUpload) -> list[str]:
         lines = [*self._notes_on_pages(upload, contents), *self._about_earlier(self._earlier)]
         roster = self._course.roster
-        if self._earlier and upload.scores and roster and roster.platform:
+        rules = self._results.rules
+        is_list_old = not self._course.folder.lists.was_passed and any(map(rules.is_unconfirmed, rules.uploads))
+        if is_list_old and upload.rows and roster and roster.platform:
             lines.append(
                 f"if a grade has changed since your last {roster.platform.list_name}, pass a new one first: "
                 f"`{self._return} --roster FILE`. Otherwise {roster.platform.risk_of_old_list}"
@@ -37,7 +39,7 @@ class UploadSteps:
         lines = [*self._about_earlier([each for each in self._earlier if each is not ready])]
         if not self._course.roster:
             lines += self._without_list()
-        elif pending and self._earlier:
+        elif pending and self._earlier and self._course.column and self._course.column.exists:
             name = self._course.roster.platform.list_name
             lines.append(f"for the next upload, download a new {name}, and run `{self._return} --roster FILE`")
         elif pending:
@@ -51,9 +53,9 @@ class UploadSteps:
         return lines
 
     def _without_list(self) -> list[str]:
-        return (
-            [] if self._course.roster else [f"to upload the scores, pass a class list: `{self._return} --roster FILE`"]
-        )
+        if self._course.roster:
+            return []
+        return [f"to upload the scores, pass a class list: `{self._return} --roster FILE`"]
 
     def _about_earlier(self, uploads: list[Upload]) -> Iterator[str]:
         """No later upload repeats these, so the staff must know of each one that it may have skipped."""
@@ -70,8 +72,8 @@ class UploadSteps:
 
     def _describe(self, upload: Upload) -> str:
         files = []
-        if upload.scores:
-            files.append(f"{self._out / SCORES}: the scores of {counted(len(upload.scores), 'student')}{self._scale()}")
+        if upload.rows:
+            files.append(f"{self._out / SCORES}: the scores of {counted(len(upload.rows), 'student')}{self._scale()}")
         if upload.pages:
             pages = counted(len(upload.pages), "submission")
             files.append(f"{self._out / FEEDBACK_ZIP}: the feedback pages of {pages}")

@@ -273,8 +273,8 @@ def test_corrected_time_in_the_staffs_own_list_can_count(course):
 def test_further_push_after_late_is_a_question(course):
     course.write("in/ada/raft.py", PASSES)
     course.grade("--late=ada")
-    course.write("in/ada/README.md", "Done")
-    assert "earlier files counted as late" in course.grade()
+    course.write("in/ada/raft.py", f"{PASSES}# done")
+    assert "it counted as late before" in course.grade()
     assert course.scores() == {"ada": None}
 
 

@@ -176,9 +176,7 @@ class Term:
         if "To grade the changed files" in answers:
             (command,) = [x for x in answers.values() if kept_text(x.split()[-1]) == self.counting(student).text]
         elif self.in_old_download:
-            command = (
-                answers.get("If it is an old export") or answers["If it is an old download, and the later files count"]
-            )
+            command = answers.get("If it is an old export") or answers["If it is an old download"]
         else:
             command = next(answers[purpose] for purpose in AFTER_NEW_DOWNLOAD if purpose in answers)
         self.follow(command.replace("NAME", name))

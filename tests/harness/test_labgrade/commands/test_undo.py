@@ -78,7 +78,9 @@ def returned(course):
     return course
 
 
-@pytest.mark.parametrize(("purpose", "score"), [("If it is an old download", 10), ("was a mistake", 0)])
+@pytest.mark.parametrize(
+    ("purpose", "score"), [("If it is an old download", 10), ("To keep the later files", 10), ("was a mistake", 0)]
+)
 def test_earlier_files_that_return_raise_one_question(returned, purpose, score):
     assert "questions" not in answer(returned, purpose)
     assert set(returned.scores().values()) == {score}
@@ -87,6 +89,25 @@ def test_earlier_files_that_return_raise_one_question(returned, purpose, score):
 def test_one_student_has_gone_back_to_her_earlier_files(returned):
     answer(returned, "If the student has gone back", NAME="ada")
     assert returned.scores() == {"Ada_Bos_11": 0, "Ben_Eng_12": None}
+
+
+def test_answer_about_one_download_does_not_cover_the_next(returned):
+    answer(returned, "To keep the later files")
+    shutil.copytree("one", "three")
+    assert "three has earlier files again" in returned.grade(files="three/*")
+
+
+def test_correction_does_not_let_an_old_export_win(course):
+    for folder, number, day in ("one", 7, 1), ("two", 8, 2), ("one", 7, 1):
+        entry = f"submission_{number}:\n  :submitters:\n  - :name: Ada Bos\n  :created_at: 2026-12-0{day} 10:00 Z\n"
+        course.write(f"{folder}/submission_metadata.yml", entry)
+        course.write(f"{folder}/submission_{number}/raft.py", f"{FAILS}# {number}")
+        printed = course.grade(files=f"{folder}/*")
+        if not Path("repaired.py").exists():
+            course.write("repaired.py", PASSES)
+            course.run("regrade", "out", "ada", "--file=repaired.py")
+    assert "goes back to other attempts" in printed
+    assert list(course.scores().values()) == [None]
 
 
 def test_all_downloads_on_one_command_line_change_nothing(returned):
@@ -100,3 +121,10 @@ def test_edited_copy_of_a_class_list_is_refused(canvas):
     (kept,) = Path("out/class-lists").iterdir()
     kept.write_text(kept.read_text().replace("A,\n", "A,3\n"))
     assert "is edited" in canvas.run("return", "out", status=2)
+
+
+def test_questions_after_a_new_input_name_its_way_back(canvas):
+    canvas.write("other/engben_12_7001_raft.py", FAILS)
+    assert "questions" in canvas.grade(files="other/*")
+    assert "questions" not in answer(canvas, "if it was a mistake to pass the download")
+    assert canvas.scores()["engben_12"] == 10

@@ -193,7 +193,9 @@ def test_cleared_grades_stay_out_of_the_upload_until_they_are_accepted(released,
 )
 def test_last_upload_before_version_1_6_counts_as_offered(released, folder, offers):
     released("odd-courses", folder).run("return", "out")
-    assert {row for each in results().course.folder.uploads if each.offer for row in each.scores.items()} == offers
+    assert {
+        (key, row.score) for each in results().course.folder.uploads if each.offer for key, row in each.rows.items()
+    } == offers
 
 
 @pytest.mark.parametrize("release", RELEASES[1:4])

@@ -39,11 +39,20 @@ def test_entry_counts_and_keeps_the_staffs_words(canvas, entry, text, penalty):
     assert all(line in FILE.read_text() for line in (*entry.splitlines(), REASON))
 
 
-def test_entry_is_about_the_files_that_the_folder_had_when_it_was_written(canvas):
+@pytest.mark.parametrize(("is_read_first", "score"), [(True, 5), (False, 10)])
+def test_entry_is_about_the_files_after_the_next_command(canvas, is_read_first, score):
     decide('kind = "on time"\nstudent = "Ben Eng"')
+    if is_read_first:
+        assert "is about the present files of engben_12" in canvas.run("return", "out")
     canvas.write("two/engben_LATE_12_6000_raft.py", f"{PASSES}# new")
     canvas.grade(gradebook(canvas, "0"), files="two/*")
-    assert canvas.scores()["engben_12"] == 5
+    assert canvas.scores()["engben_12"] == score
+
+
+def test_entry_may_be_about_the_grade_in_the_commands_list(canvas):
+    decide('kind = "keep"\nstudent = "Ben Eng"\ngrade = 7')
+    assert "questions" not in canvas.run("return", "out", gradebook(canvas, "0", "7"))
+    assert canvas.scores()["engben_12"] == 7
 
 
 @pytest.mark.parametrize(
@@ -62,7 +71,8 @@ def test_answer_about_a_grade_is_for_the_score_that_the_other_entries_give(canva
         ('kind = "late"\nstudent = "Eve"', "there is no submission Eve"),
         ('kind = "late"', "say whom this entry is about"),
         ('kind = "late"\nstudent = "Ben Eng"\nhour = 3', "hour"),
-        ('kind = "keep"\nstudent = "Ben Eng"\ngrade = 8', "Enter the grade on the platform"),
+        ('kind = "keep"\nstudent = "Ben Eng"', "no conflicting grade"),
+        ('kind = "undo"\nid = "nonsense"', "there is no input or upload"),
         ('kind = "correct"\nstudent = "Ben Eng"', "regrade --file"),
         ('kind = "extension"\nstudent = "Eve"\nuntil = 2026-12-07', "matches nobody"),
         ('kind = "extension"\nstudent = "Ben Eng"\nuntil = "Monday"', "Write a date like"),

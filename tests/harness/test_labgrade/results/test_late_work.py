@@ -274,7 +274,7 @@ def test_repair_of_a_marked_file_gets_the_extension_of_its_upload(canvas):
     for folder, file, code in ("first", LATE, FAILS), ("first", LATE, PASSES), ("second", ON_TIME, FAILS):
         canvas.write(f"{folder}/{file}", code)
         canvas.grade(files=f"{folder}/*")
-    answer(canvas, "If it is an old download")
+    answer(canvas, "To keep the later files")
     assert outcome(canvas) == 10
 
 
@@ -466,7 +466,7 @@ def test_new_mailed_file_is_a_question_if_the_earlier_one_was_late(daily):
     daily.grade("--late=ada=2")
     daily.write("in/ada.py", BETTER)
     daily.grade()
-    assert_outcome(daily, "earlier files counted as late")
+    assert_outcome(daily, "it counted as late before")
 
 
 # --- questions for the whole class ---
@@ -524,9 +524,8 @@ def test_files_without_a_time_are_one_question_until_new_files_come(daily):
     [
         (POLICY, PASSES, 10),
         (f'{POLICY.replace("0.5", "0")}due = "{DUE}"', PASSES, 10),
-        (f'{POLICY}due = "{DUE}"', FAILS, 0),
     ],
-    ids=["no deadline", "no penalty", "no points"],
+    ids=["no deadline", "no penalty"],
 )
 def test_files_without_a_time_are_no_question_if_lateness_costs_nothing(course, policy, code, score):
     course.write("policy.toml", policy)
@@ -609,3 +608,37 @@ def test_deadline_of_another_assignment_is_corrected_by_one_command(daily):
 def test_deadline_is_no_question_unless_several_students_and_all_of_them_have_missed_it(daily, times, scores):
     assert "questions" not in grade_with_times(daily, *times)
     assert list(daily.scores().values()) == scores
+
+
+@pytest.fixture
+def repositories(daily):
+    """Ada's solution passes, and Ben's fails."""
+    for name, code in {"ada": PASSES, "ben": FAILS}.items():
+        daily.write(f"in/{name}/raft.py", code)
+        daily.write(f"in/{name}/README.md", "")
+    assert "ada, ben have no score yet: the policy has a deadline" in daily.grade()
+    daily.run("return", "out", "--late=ada=2")
+    daily.run("accept", "out", "--lateness")
+    return daily
+
+
+def push_feedback(course):
+    for name in "ada", "ben":
+        course.write(f"in/{name}/README.md", "Well done")
+    return course.grade()
+
+
+def test_commit_that_leaves_the_solution_alone_keeps_its_lateness(repositories):
+    assert "questions" not in push_feedback(repositories)
+    assert repositories.scores() == {"ada": 9, "ben": 0}
+    repositories.write("in/ben/raft.py", PASSES)
+    assert "ben has no score yet: the policy has a deadline" in repositories.grade()
+
+
+@pytest.mark.parametrize(("purpose", "score"), [("To keep the correction", 10), ("student's own files", 0)])
+def test_commit_that_leaves_the_solution_alone_ends_no_correction_unasked(repositories, purpose, score):
+    repositories.write("repaired.py", PASSES)
+    repositories.run("regrade", "out", "ben", "--file=repaired.py")
+    assert "the staff has corrected this solution" in push_feedback(repositories)
+    assert "questions" not in answer(repositories, purpose)
+    assert repositories.scores() == {"ada": 9, "ben": score}

@@ -63,7 +63,10 @@ def test_older_download_undoes_no_decision(course, old, new, decision):
         course.grade(files=files)
     course.run(*decision)
     before = course.scores()
-    course.grade(files="in1/*")
+    is_asked = "questions" in course.grade(files="in1/*")
+    assert is_asked == (old == new and "regrade" in decision)  # only Canvas's numbers show that the files are older
+    if is_asked:
+        answer(course, "If it is an old download")
     assert course.scores() == before
 
 
@@ -167,10 +170,18 @@ def test_damaged_kept_copy_is_refused_until_its_download_restores_it(course, pla
     else:
         kept.write_text(PASSES)
     assert "is edited or missing" in course.run("regrade", "out", "ada", status=2)
-    assert "is edited or missing" in course.run("grade", "--out=out", "--trials=2", status=2)
-    assert_uploads(course, "0")
+    assert "is edited or missing" in course.run("grade", "--out=out", "--trials=2")
+    assert list(course.scores().values()) == [None]
 
-    assert "questions" not in course.grade()
+    assert "questions" not in course.grade("--trials=2")
     assert kept.read_text() == FAILS
     course.run("regrade", "out", "ada")
     assert_uploads(course, "0")
+
+
+def test_archive_with_the_name_of_a_tools_folder_is_no_edit(course):
+    course.write("in/ada/raft.py", PASSES)
+    course.write("in/ada/venv.zip", PASSES)
+    course.grade()
+    course.run("regrade", "out", "ada")
+    assert course.scores() == {"ada": 10}

@@ -8,8 +8,8 @@ import pytest
 
 from support.course.canvas_class import canvas as canvas
 from support.course.canvas_class import gradebook
+from support.course.small_course import PASSES, read_scores
 from support.course.small_course import course as course
-from support.course.small_course import read_scores
 
 pytestmark = pytest.mark.skipif(not shutil.which("git"), reason="needs git")
 
@@ -54,3 +54,34 @@ def test_inputs_decisions_and_uploads_of_both_clones_count(canvas, monkeypatch, 
     assert len(canvas.decisions()) == 3 + same_decision
     assert set(Path("out/trials").rglob("records.jsonl")) == runs
     assert "Before you upload" not in canvas.run("status", "out")
+
+
+def test_entries_by_hand_are_merged(canvas, monkeypatch, tmp_path_factory):
+    git("init")
+    commit()
+    clones = {name: tmp_path_factory.mktemp("clone") for name in ("Ada Bos", "Ben Eng")}
+    for clone in clones.values():
+        git("clone", ".", str(clone))
+    for name, clone in clones.items():
+        monkeypatch.chdir(clone)
+        entries = ['kind = "extension"\nuntil = 2026-12-07', 'kind = "on time"']
+        canvas.write("out/decisions.toml", "".join(f'[[decision]]\n{each}\nstudent = "{name}"\n' for each in entries))
+        canvas.run("return", "out")
+        commit()
+    git("pull", "--no-rebase", "--no-edit", str(clones["Ada Bos"]))
+    canvas.run("return", "out")
+    assert len(canvas.decisions()) == 4
+
+
+def test_students_own_git_files_change_no_kept_copy(course, monkeypatch, tmp_path_factory):
+    files = {"raft.py": PASSES, ".gitignore": "*.json", ".gitattributes": "* text=auto", "cases.json": "{}"}
+    for name, text in files.items():
+        course.write(f"in/ada/{name}", text)
+    course.grade()
+    git("init")
+    commit()
+    clone = tmp_path_factory.mktemp("clone")
+    git("clone", ".", str(clone))
+    monkeypatch.chdir(clone)
+    course.run("regrade", "out", "ada")
+    assert course.scores() == {"ada": 10}

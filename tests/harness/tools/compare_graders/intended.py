@@ -50,7 +50,7 @@ INTENDED = [
         (2, 1),
         Kind.QUESTION_GONE,
         "^a conflicting grade$",
-        "`accept` holds for its grade and its score, also after a newer list",
+        "`accept` holds for its grade and its score, also if a newer list comes before its upload",
         setting="accept for {student}",
         ends_comparison_of="student",
     ),

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from support.course.canvas_class import canvas as canvas
-from support.course.canvas_class import gradebook
+from support.course.canvas_class import gradebook, id_of
 from support.course.late_course import answer
 from support.course.small_course import PASSES, POLICY, read_scores
 from support.course.small_course import course as course
@@ -123,3 +123,49 @@ def test_return_applies_a_policy_and_keeps_the_folders_options(course):
     course.write("policy.toml", POLICY.replace("0.5", "0.1"))
     assert "late_penalty = 0.1, not 0.5" in course.run("return", "out", "--policy=policy.toml", gradebook(course))
     assert (course.scores(), read_scores()) == ({"bosada_11": 18}, {"Bos, Ada": "9"})
+
+
+def test_upload_from_a_list_that_is_taken_back_overwrites_no_grade(canvas):
+    canvas.follow("regrade out ada --file repaired.py")
+    canvas.run("return", "out", gradebook(canvas, "7", "10", "new.csv"))
+    canvas.run("return", "out", gradebook(canvas, "0", "10", "old.csv"))
+    canvas.run("accept", "out", "ada")
+    canvas.run("return", "out")
+    assert read_scores() == {"Bos, Ada": "10"}
+    printed = canvas.run("undo", "out", id_of(canvas, "old.csv"))
+    assert "the gradebook has 7" in printed
+    assert "has outdated scores of Bos, Ada" in printed
+    assert read_scores() == {}
+
+
+def test_imported_score_that_no_longer_counts_is_named(canvas):
+    assert "no longer count" not in canvas.run("return", "out", gradebook(canvas, "0", "10"))
+    assert "still has the uploaded scores of Eng, Ben" in canvas.run("remove", "out", "ben")
+    assert "no longer count" not in canvas.run("return", "out", gradebook(canvas, "0", ""))
+
+
+def test_page_without_a_row_returns_if_its_upload_was_skipped(course):
+    course.write("in/bosada_11_5001_raft.py", PASSES)
+    course.write("in/engben_12_5002_raft.py", PASSES)
+    course.grade(gradebook(course, ada="3"))
+    course.run("keep", "out", "ada")
+    course.run("return", "out")
+    course.run("return", "out", gradebook(course, ada="3.00"))
+    assert pages() == ["bosada", "engben"]
+
+
+def test_page_from_before_the_first_class_list_is_not_repeated(course):
+    course.write("in/bosada_11_5001_raft.py", PASSES)
+    course.grade()
+    assert "pass a class list" in course.run("return", "out")
+    assert (read_scores(), pages()) == ({}, ["bosada"])
+    course.run("return", "out", gradebook(course))
+    assert (read_scores(), pages()) == ({"Bos, Ada": "10"}, [])
+
+
+def test_gradebook_of_another_assignment_is_a_question(canvas):
+    canvas.write("other.csv", Path("class.csv").read_text().replace("Raft (47)", "Lab 3 (48)"))
+    assert "earlier uploads were for another assignment" in canvas.run("return", "out", "--roster=other.csv")
+    assert read_scores() == {}
+    answer(canvas, "If the scores belong there")
+    assert read_scores() == BOTH
