@@ -11,7 +11,7 @@ import functools
 import os
 import re
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from pathlib import Path
 
 from labrun.installation.lab_files import BASES, HOME, LAB_MODULES, PACKAGES
@@ -20,6 +20,7 @@ from labrun.solution.package_names import own_packages
 
 MAX_NAMES = 5000  # of modules that one search looks for: a submission may import any number
 MAX_PARSED = 1_000_000  # bytes of a module. The syntax of a longer one would take gigabytes
+IMPORT_FUNCTIONS = ("import_module", "__import__")
 NO_DATA = (".py", ".log", ".out")  # a program that names a log writes it
 
 
@@ -43,7 +44,9 @@ def imports_package(file: Path, package: str) -> bool:
 @functools.lru_cache(maxsize=100)  # each trial asks, and parsing takes longer than a short trial
 def _imports_in(source: bytes) -> frozenset[str]:
     names: list[str] = []
-    for node in _nodes_of(source):
+    tree = _parse(source)
+    may_import_by_call = any(name.encode() in source for name in IMPORT_FUNCTIONS)
+    for node in ast.walk(tree) if may_import_by_call else statements_of(tree):
         match node:
             case ast.Import(aliases):
                 names += [alias.name for alias in aliases]
@@ -52,7 +55,7 @@ def _imports_in(source: bytes) -> frozenset[str]:
                 prefix = f"{package}." if module else package
                 names += [package, *(prefix + alias.name for alias in aliases if alias.name != "*")]
             case ast.Call(ast.Name(function) | ast.Attribute(attr=function), [ast.Constant(str(name)), *_]):
-                if function in ("import_module", "__import__") and name.replace(".", "_").isidentifier():
+                if function in IMPORT_FUNCTIONS and name.replace(".", "_").isidentifier():
                     names.append(name)
     return frozenset(
         name
@@ -61,15 +64,24 @@ def _imports_in(source: bytes) -> frozenset[str]:
     )
 
 
-def _nodes_of(source: bytes) -> Iterable[ast.AST]:
-    """Return the nodes of a program. One that Python refuses has none, and loading it reports why."""
+def _parse(source: bytes) -> ast.Module:
+    """Return the tree of a program. One that Python refuses has an empty tree, and loading it reports why."""
     from labrpc.harness.stacks.source_files import no_syntax_warnings  # not above: every project loads this
 
     try:
         with no_syntax_warnings():
-            return ast.walk(ast.parse(source)) if len(source) <= MAX_PARSED else ()
+            return ast.parse(source) if len(source) <= MAX_PARSED else ast.Module()
     except SyntaxError, ValueError, RecursionError, MemoryError:
-        return ()
+        return ast.Module()
+
+
+def statements_of(tree: ast.AST) -> Iterator[ast.AST]:
+    """Like `ast.walk`, but skip the expressions, which are most of the nodes."""
+    nodes = [tree]
+    for node in nodes:  # the list grows meanwhile
+        yield node
+        for block in ("body", "orelse", "finalbody", "handlers", "cases"):
+            nodes += getattr(node, block, ())
 
 
 def with_modules(
@@ -135,7 +147,7 @@ def with_data(modules: Sequence[Path], root: Path) -> list[Path]:
 
 def _strings_in(module: Path) -> set[str]:
     try:
-        nodes = _nodes_of(pinned_files.read(module))
+        nodes = ast.walk(_parse(pinned_files.read(module)))
     except OSError:
         return set()
     return {node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str)}

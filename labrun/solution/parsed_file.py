@@ -12,6 +12,7 @@ from typing import Any, NamedTuple, cast
 
 from labrpc.harness.stacks.source_files import no_syntax_warnings
 from labrpc.harness.wording import shown
+from labrun.solution.needed_files import statements_of
 
 
 class Outline(NamedTuple):
@@ -51,7 +52,7 @@ class ParsedFile:
 
     @property
     def absolute_imports(self) -> set[str]:
-        nodes = list(ast.walk(self.tree)) if self.tree else []
+        nodes = list(statements_of(self.tree)) if self.tree else []
         modules = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
         return modules | {n.module for n in nodes if isinstance(n, ast.ImportFrom) and n.module and not n.level}
 
