@@ -12,6 +12,7 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.program import PROGRAM
 from labgrade.base.terminal import show
+from labgrade.commands.class_lists import may_list_only_extensions, with_class_lists
 from labgrade.commands.decisions import decide_lateness
 from labgrade.commands.folder import for_changing, in_todays_format, open_folder, write_results
 from labgrade.commands.settings import check_python, new_settings, options_for_policy
@@ -20,18 +21,15 @@ from labgrade.results.drafts import complete_drafts
 from labgrade.results.texts import closing_table
 from labgrade.running.batch import Batch
 from labgrade.running.progress import run
-from labgrade.store.class_lists import KeptList
 from labgrade.store.corrections import choose_files, notes_on_edits
 from labgrade.store.course import Course
-from labgrade.store.decisions import Column, Restore, Status
+from labgrade.store.decisions import Restore
 from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import SETTINGS, FolderSettings, GradesFolder, read_settings
 from labgrade.store.intake import add_submissions
-from labgrade.students.meanings import Meanings
-from labgrade.students.roster_columns import title_key
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import check_kept_copy
-from labrpc.harness.wording import counted, joined, listed, shown_path, whole_path
+from labrpc.harness.wording import counted, joined, listed, shown_path
 
 
 def grade(options: argparse.Namespace) -> None:
@@ -41,7 +39,7 @@ def grade(options: argparse.Namespace) -> None:
         settings, notes = new_settings(options, before, out)
         folder = GradesFolder(out, before or settings)
         _change_settings(folder, settings, adds_parts=options.add_parts)
-        course, notes_on_lists = _with_class_lists(folder, options)
+        course, notes_on_lists = with_class_lists(folder, options)
         course, names, notes_on_files = _with_submissions(course, options)
         if notes_on_drafts := complete_drafts(folder):
             course = course.updated()
@@ -87,7 +85,7 @@ def return_grades(options: argparse.Namespace) -> None:
         if options.policy:
             settings, notes = new_settings(options_for_policy(options.policy, folder), folder.settings, folder.out)
             _change_settings(folder, settings, adds_parts=False)
-        course, notes_on_lists = _with_class_lists(folder, options)
+        course, notes_on_lists = with_class_lists(folder, options)
         if notes_on_drafts := complete_drafts(folder):
             course = course.updated()
         news = decide_lateness(course, options.late, options.on_time)
@@ -95,7 +93,7 @@ def return_grades(options: argparse.Namespace) -> None:
         folder.save()
         # An upload after each of several answers would leave the staff with as many files to import.
         is_answer = not options.roster and any([options.policy, options.column, options.status, options.groups, news])
-        is_mistake = options.roster and _may_list_only_extensions(course)
+        is_mistake = options.roster and may_list_only_extensions(course)
         writes_upload = not (is_mistake or (is_answer and results.has_questions))
         about = news if news and not (options.roster or options.groups or options.policy) else None
         notes += [*notes_on_lists, *notes_on_drafts, *news.values()]
@@ -112,59 +110,6 @@ def _change_settings(folder: GradesFolder, settings: FolderSettings, *, adds_par
             "change, run `grade` with --add-parts. Nothing has changed"
         )
     folder.settings = settings
-
-
-def _with_class_lists(folder: GradesFolder, options: argparse.Namespace) -> tuple[Course, list[str]]:
-    """Add the class lists of a command, and the meanings of their words. Return the course, and notes."""
-    known = folder.decisions.meanings
-    if known | Meanings.parse(options.column, options.status) != known:
-        for kind, values in ((Column, options.column), (Status, options.status)):
-            for value in values:
-                text, _, meaning = value.rpartition("=")
-                folder.decisions.add(kind(text, meaning))
-    files = [(options.roster, False), (options.groups, True)]
-    added = [folder.lists.add_file(x, folder.date, is_groups=is_groups) for x, is_groups in files if x]
-    course = Course(folder)
-    if not course.roster:
-        if options.groups or options.column or options.status:
-            raise GradingError("--groups, --column and --status need a class list: add --roster")
-        return course, []
-    tables = [*(each.roster for each in course.lists.lists), *filter(None, [course.lists.groups])]
-    titles = list(dict.fromkeys(title for table in tables for title in table.titles))
-    if absent := Meanings.parse(options.column, []).columns.keys() - set(map(title_key, titles)):
-        raise GradingError(
-            f"--column: there is no column titled {min(absent)!r}; the titles are {listed(titles, len(titles))}"
-        )
-    notes = [*course.roster.notes, *course.roster.unknown_columns(course.grading.assignment)]
-    for kept in added:
-        notes += _notes_on_place(kept, course)
-    return course, notes
-
-
-def _notes_on_place(kept: KeptList, course: Course) -> list[str]:
-    """Say so if a list that the staff has just passed is not the newest one, or may not be a class list at all."""
-    rosters = {each.date: each.roster for each in course.lists.lists}
-    roster = None if kept.is_groups else rosters.get(kept.date)
-    newest = course.folder.lists.newest_first(is_groups=kept.is_groups)[0]
-    if roster and course.lists.current:
-        newest = next(x for x in course.folder.lists.newest_first() if x.date == course.lists.current.date)
-    own, out = whole_path(shown_path(kept.path)), shlex.quote(shown_path(course.out))
-    undo = f"`{PROGRAM} undo {out} {kept.id}`"
-    if newest != kept and not (roster and roster.is_gradescopes_table):
-        counts = f"so the later {whole_path(shown_path(newest.path))} still counts"
-        if kept not in course.folder.lists.new:
-            return [f"the folder already has this list, {counts}. If it is current, run {undo}, and pass it again"]
-        return [f"the times in {own} show that it is an old download, {counts}"]
-    if roster is course.roster and _may_list_only_extensions(course):
-        return [f"{own} is the class list now. If it has only extensions, run {undo}, and pass it to `extend --file`"]
-    return []
-
-
-def _may_list_only_extensions(course: Course) -> bool:
-    roster = course.roster
-    if not roster or roster.platform or "extension" not in roster.columns.values():
-        return False
-    return len(course.matches.students) < len(course.counting)
 
 
 def _with_submissions(course: Course, options: argparse.Namespace) -> tuple[Course, list[str], list[str]]:

@@ -8,7 +8,7 @@ import msgspec
 
 from labgrade.base.questions import Question
 from labgrade.results.class_results import ClassResults
-from labgrade.results.doubts import UNLISTED_FILES, is_corrected, is_edited
+from labgrade.results.version_doubts import UNLISTED_FILES, is_corrected, is_edited
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current, topic_of_rival
 from labgrade.store.decisions import Confirm, ConfirmAll, Correct, Decision

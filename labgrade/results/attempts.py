@@ -1,7 +1,8 @@
 """Relate the files of a submission to the attempts that the class lists describe.
 
 A list describes only a student's last attempt, which may be older or newer than the downloaded files. The order in
-which the staff has passed them tells which. Nor can files be from an attempt that came after they were passed.
+which the staff has passed the files and the lists tells which. An attempt's own time helps, too: files cannot be from
+an attempt that came after the staff passed them.
 """
 
 from __future__ import annotations
@@ -112,7 +113,7 @@ class Attempts:
         first_listed = self._first_listed(row)
         if first_listed <= max(earlier_dates):
             return True
-        for s in self._current.versions:
+        for s in self._current.versions:  # the staff may have said that this attempt has the earlier files
             confirmed = self._course.decisions.about(s.name, s.content, Confirm) if s.date in earlier_dates else []
             if any(each.question == topic_of_attempt(row.student) for each in confirmed):
                 return True

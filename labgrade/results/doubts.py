@@ -14,19 +14,15 @@ from labgrade.results.attempts import Attempts, topic_of_attempt
 from labgrade.results.grades import Grade, describe_doubt, is_finished, is_of_test_student, uploaded_names
 from labgrade.results.hidden_reads import question_about_hidden_reads
 from labgrade.results.late_work import NO_TIME
+from labgrade.results.version_doubts import ACCEPT, CHOOSE, about_versions
 from labgrade.store.course import Course
-from labgrade.store.current_files import Current, topic_of_rival
+from labgrade.store.current_files import Current
 from labgrade.store.decisions import DIGITS, Choose, Correct, Late
 from labgrade.store.graded_class import GradedClass
-from labgrade.store.places import download_id
 from labgrade.students.lateness import DECIDE, Lateness
 from labgrade.students.roster_columns import title_key
-from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, one_line, shown_path, whole_path
+from labrpc.harness.wording import listed, one_line
 
-ACCEPT = "accept {out} {names}"
-CHOOSE = "regrade {out} {name} --file"
-UNLISTED_FILES = "files without a new attempt"  # a topic
 RUN_TRIALS = Answer("To run them", "grade --out {out}")
 
 
@@ -42,9 +38,8 @@ def about_column(course: Course) -> Question | None:
         return None
     if column.title == course.grading.assignment or title_key(column.title) in course.decisions.meanings.columns:
         return None
-    kept = next(each for each in course.folder.lists.newest_first() if each.date == current.date)
     answers = (
-        take_back("If it is the wrong list", kept.id),
+        take_back("If it is the wrong list", course.kept_list.id),
         Answer("If the scores belong there", "return {out} --column", shlex.quote(f"{one_line(column.title)}=Score")),
     )
     problem = f"{current.roster.file} has {one_line(column.title)!r}, but earlier uploads were for another assignment"
@@ -54,25 +49,7 @@ def about_column(course: Course) -> Question | None:
 def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts]) -> Iterator[Question]:
     """Ask whose files these are, and whether they are the ones to grade. No trial is needed for that."""
     yield from course.matches.questions.get(current.name, ())
-    confirm = Answer("To count the graded files", ACCEPT)
-    if objection := (current.correction or current.upload).objection:
-        yield Question(objection, (confirm, Answer("To grade others", CHOOSE, "FILE")), "files")
-    if current.rival:
-        yield _about_rival(current, current.rival)
-    elif later := _group_between_equal_exports(course, current):
-        problem = f"the last export has earlier groups again, which differ from those in {_folder_of(later)}"
-        undo = take_back("If it is an old export", download_id(current.upload.date))
-        yield Question(problem, (undo, confirm), f"the group is not that of {download_id(later.date)}")
-    if any(each.has_no_attempt_for_files for each in attempts) and not is_corrected(course, current):
-        download = download_id(current.dates_of(current.upload)[0])
-        choices = (
-            pass_new_list("If the worksheet is older than the files, pass a new one"),
-            Answer("If the student has handed them in", ACCEPT),
-            Answer("If you have edited them", CHOOSE, download),
-            take_back("If it is an old download", download),
-        )
-        yield Question("the files have changed, but the worksheet shows no new attempt", choices, UNLISTED_FILES)
-    yield from _about_ended_correction(course, current)
+    yield from about_versions(course, current, attempts)
     yield from _about_status(course, current, attempts)
     for row in (each.now.student for each in attempts if each.has_newer_files):
         answers = [
@@ -85,80 +62,6 @@ def about_inputs(course: Course, current: Current, attempts: Sequence[Attempts])
             answers.append(Answer("If you have only corrected the time", "return {out} {late}"))
         problem = "the class list has an attempt that is newer than the files"
         yield Question(problem, tuple(answers), topic_of_attempt(row))
-
-
-def _about_rival(current: Current, rival: Submission) -> Question:
-    """Many students may have the same question, so it names their downloads, and not their files."""
-    graded = current.upload
-    graded_id, rival_id = download_id(current.dates_of(graded)[0]), download_id(rival.date)
-    topic = topic_of_rival(rival)
-    if is_edited(current):
-        answers = (
-            Answer("To grade the changed files", CHOOSE, graded.content[:DIGITS]),
-            Answer("To grade the earlier ones", CHOOSE, rival.content[:DIGITS]),
-        )
-        path = whole_path(shown_path(graded.path))
-        return Question(f"{path} has changed, although the student has handed in nothing new", answers)
-    if graded.date > rival.date:  # Gradescope's last export counts
-        problem = f"the export {_folder_of(graded)} goes back to other attempts than the export before it"
-        choices = (
-            take_back("If it is an old export", download_id(graded.date)),
-            Answer("If the student has activated this attempt again", ACCEPT),
-            Answer("To grade the other attempt", CHOOSE, rival_id),
-        )
-        return Question(problem, choices, topic)
-    problem = f"{_folder_of(rival)} has earlier files again, after {_folder_of(graded)} had other ones"
-    ways = (
-        take_back("If it is an old download", rival_id),
-        Answer("To keep the later files, and the rest of this download", ACCEPT),
-        take_back("If the download with the later files was a mistake", graded_id),
-        Answer("If the student has gone back to the earlier files", CHOOSE, rival_id),
-    )
-    return Question(problem, ways, f"{topic} in the download {rival_id}")  # a later one may be the student's own act
-
-
-def is_edited(current: Current) -> bool:
-    """Whether the last download has other files for an attempt that the folder already had."""
-    rival = current.rival
-    return bool(rival and rival.is_same_attempt(current.upload) and current.versions[-1].content != rival.content)
-
-
-def _folder_of(s: Submission) -> str:
-    return whole_path(shown_path(s.path.parent))
-
-
-def is_corrected(course: Course, current: Current) -> bool:
-    return course.decisions.latest(current.name, current.upload.content, Correct) is not None
-
-
-def _group_between_equal_exports(course: Course, current: Current) -> Submission | None:
-    """Return a version with other submitters that has come after this submission, and before its last export."""
-    upload = current.upload
-    if not upload.receipt or len(current.versions) == 1:
-        return None
-    students = upload.receipt.students
-    first_seen = min(s.date for s in current.versions if s.receipt == upload.receipt)
-    for student in students:
-        for other in course.versions_on_gradescope[student]:
-            if first_seen < other.date < upload.date and other.receipt and other.receipt.students != students:
-                return other
-    return None
-
-
-def _about_ended_correction(course: Course, current: Current) -> Iterator[Question]:
-    """A commit that changes only a README ends a correction, although the student has not repaired her solution."""
-    if is_corrected(course, current):
-        return
-    for s in current.with_same_solution:
-        if correction := course.decisions.latest(s.name, s.content, Correct):
-            if correction.instead != correction.files:
-                answers = (
-                    Answer("To keep the correction", CHOOSE, correction.instead),
-                    Answer("To grade the student's own files", ACCEPT),
-                )
-                problem = "the staff has corrected this solution, and only other files have changed since"
-                yield Question(problem, answers, "the correction has ended")
-            return
 
 
 def _about_status(course: Course, current: Current, attempts: Sequence[Attempts]) -> Iterator[Question]:
@@ -224,9 +127,8 @@ def about_score(
         if question := question_about_hidden_reads(graded, grading):
             yield question
     is_asked_for_all = lateness.question == NO_TIME  # that answer also holds for a later regrade of work without points
-    if (g.score or g.penalty or is_asked_for_all) and not (
-        lateness.delay.has_known_cost(grading.late_penalty) or is_of_test_student(g)
-    ):
+    has_known_cost = lateness.delay.has_known_cost(grading.late_penalty)
+    if (g.score or g.penalty or is_asked_for_all) and not (has_known_cost or is_of_test_student(g)):
         yield lateness.question
     former = (current.correction or current.upload).former_score
     if former is not None and former != g.score:

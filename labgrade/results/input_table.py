@@ -30,7 +30,7 @@ def list_inputs(folder: GradesFolder) -> list[InputRow]:
     """Return the rows in the order in which they count, also those that the staff has taken back."""
     downloads: defaultdict[float, dict[str, Submission]] = defaultdict(dict)
     for s in folder.all_versions:
-        downloads[s.date][s.name] = s  # a later copy of the download has the present path
+        downloads[s.date][s.name] = s  # the last one has the present path, if the course has moved
     rows = []
     for seconds, by_name in downloads.items():
         place = Path(os.path.commonpath([s.path for s in by_name.values()]))

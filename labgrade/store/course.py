@@ -12,7 +12,7 @@ from labgrade.base.questions import Question, grade_new_download
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import Status
 from labgrade.platforms.gradescope import SubmitterKey
-from labgrade.store.class_lists import ListHistory
+from labgrade.store.class_lists import KeptList, ListHistory
 from labgrade.store.current_files import Current, find_current
 from labgrade.store.decisions import Confirm, Decision, Remove, Restore, Sender
 from labgrade.store.extensions import Extensions
@@ -51,6 +51,12 @@ class Course:
     def updated(self) -> Course:
         """Return the view after a command has added submissions, or decisions about them."""
         return Course(self.folder, self.lists)
+
+    @property
+    def kept_list(self) -> KeptList:
+        """The input from which `roster` is read. The course must have a class list."""
+        assert self.lists.current
+        return next(each for each in self.folder.lists.newest_first() if each.date == self.lists.current.date)
 
     @functools.cached_property
     def removed(self) -> set[str]:

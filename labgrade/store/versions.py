@@ -39,12 +39,15 @@ def add_download(folder: GradesFolder, found: Sequence[Submission]) -> None:
     still have these files, so the versions keep their earlier dates.
     """
     last_versions = {s.name: s for s in sorted(folder.versions, key=lambda s: s.date)}
-    repeated = [last if (last := last_versions.get(s.name)) and _is_same_upload(s, last) else None for s in found]
-    pairs = list(zip(found, repeated, strict=True))
-    is_known = all(last and _name_with_folder(last) == _name_with_folder(s) for s, last in pairs)
-    for s, last in pairs:
-        if last:
-            date = last.date if is_known else s.date
+    repeated = {}  # the last versions that `found` has again, by their positions there
+    for position, s in enumerate(found):
+        if s.name in last_versions and _is_same_upload(s, last_versions[s.name]):
+            repeated[position] = last_versions[s.name]
+    has_same_names = all(_name_with_folder(last) == _name_with_folder(found[k]) for k, last in repeated.items())
+    is_last_download = len(repeated) == len(found) and has_same_names
+    for position, s in enumerate(found):
+        if last := repeated.get(position):
+            date = last.date if is_last_download else s.date
             s = replace(s, date=date, objection=last.objection, former_score=last.former_score)
         if s != last:
             folder.all_versions.append(s)

@@ -15,6 +15,8 @@ from labrpc.harness.wording import counted, listed, shown_path
 
 
 class UploadSteps:
+    """Create this before the command adds its upload to the folder."""
+
     def __init__(self, results: ClassResults) -> None:
         self._results = results
         self._course = results.course
@@ -43,7 +45,7 @@ class UploadSteps:
             name = self._course.roster.platform.list_name
             lines.append(f"for the next upload, download a new {name}, and run `{self._return} --roster FILE`")
         elif pending:
-            others = " without the withheld scores" * self._results.has_questions
+            others = " without the withheld scores" if self._results.has_questions else ""
             lines.append(f"to write the upload{others}, run `{self._return}`")
         elif not ready:
             lines.append("there is nothing new to upload")
