@@ -17,7 +17,7 @@ from labgrade.commands.decisions import decide_lateness
 from labgrade.commands.folder import for_changing, in_todays_format, open_folder, write_results
 from labgrade.commands.settings import check_python, new_settings, options_for_policy
 from labgrade.results.class_results import ClassResults, Doubts, read_trials
-from labgrade.results.drafts import complete_drafts
+from labgrade.results.drafts import complete_drafts, refuse_new_files
 from labgrade.results.texts import closing_table
 from labgrade.running.batch import Batch
 from labgrade.running.progress import run
@@ -38,14 +38,16 @@ def grade(options: argparse.Namespace) -> None:
         before = read_settings(out) if (out / SETTINGS).exists() else None
         settings, notes = new_settings(options, before, out)
         folder = GradesFolder(out, before or settings)
+        completed = complete_drafts(folder, expects_inputs=True)
         _change_settings(folder, settings, adds_parts=options.add_parts)
-        course, notes_on_lists = with_class_lists(folder, options)
-        course, names, notes_on_files = _with_submissions(course, options)
-        if notes_on_drafts := complete_drafts(folder):
+        with_lists, notes_on_lists = with_class_lists(folder, options)
+        course, names, notes_on_files = _with_submissions(with_lists, options)
+        refuse_new_files(completed, with_lists, course)
+        if complete_drafts(folder):
             course = course.updated()
             names = [name for name in names if name in course.counting]
         news = decide_lateness(course, options.late, options.on_time)
-        notes += [*notes_on_files, *notes_on_lists, *notes_on_drafts, *news.values()]
+        notes += [*notes_on_files, *notes_on_lists, *news.values()]
         _run_and_publish(course, names, options, notes)
 
 
@@ -81,12 +83,13 @@ def return_grades(options: argparse.Namespace) -> None:
     out = options.out.absolute()
     with in_todays_format(out):
         folder = GradesFolder(out, read_settings(out))
+        complete_drafts(folder, expects_inputs=True)
         notes: list[str] = []
         if options.policy:
             settings, notes = new_settings(options_for_policy(options.policy, folder), folder.settings, folder.out)
             _change_settings(folder, settings, adds_parts=False)
         course, notes_on_lists = with_class_lists(folder, options)
-        if notes_on_drafts := complete_drafts(folder):
+        if complete_drafts(folder):
             course = course.updated()
         news = decide_lateness(course, options.late, options.on_time)
         results = ClassResults(course)
@@ -96,7 +99,7 @@ def return_grades(options: argparse.Namespace) -> None:
         is_mistake = options.roster and may_list_only_extensions(course)
         writes_upload = not (is_mistake or (is_answer and results.has_questions))
         about = news if news and not (options.roster or options.groups or options.policy) else None
-        notes += [*notes_on_lists, *notes_on_drafts, *news.values()]
+        notes += [*notes_on_lists, *news.values()]
         show(*notes, *write_results(results, about, writes_upload=writes_upload))
 
 

@@ -126,7 +126,10 @@ def _why_ended(decision: Decision, results: ClassResults, by_student: Mapping[st
     if decision.submission not in results.course.everybody:
         return "its download was taken back"
     current = results.course.everybody[decision.submission]
-    if not any(s.content.startswith(decision.files) for s in (current.upload, current.submission, current.timed)):
+    versions = [current.upload, current.submission, current.timed]
+    if isinstance(decision, kinds.Late | kinds.OnTime | kinds.Remove | kinds.Restore):
+        versions += current.with_same_solution
+    if not any(s.content.startswith(decision.files) for s in versions):
         return "the student has other files now"
     if isinstance(decision, kinds.Correct) and not current.submission.content.startswith(decision.instead):
         return "other files count now"

@@ -1,11 +1,13 @@
 """Complete the decisions that the staff has written by hand.
 
-Such an entry has a kind, a name, perhaps a value, and a reason. It is about the files and the grade that count after
-the next command, so that command adds them to the entry.
+Such an entry has a kind, a name, perhaps a value, and a reason. It is about the files and the grade that the folder has
+when a command first reads it, so that command adds them to the entry. If the folder has none that fit, the entry is
+about those that the command passes.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
@@ -35,12 +37,15 @@ from labgrade.students.score_column import plain_grade
 from labrpc.harness.wording import listed, one_line
 
 
-def complete_drafts(folder: GradesFolder) -> list[str]:
-    """Return a note for each completed entry. `folder.save` writes them. Raises GradingError with a mistake's line."""
+def complete_drafts(folder: GradesFolder, *, expects_inputs: bool = False) -> list[Decision]:
+    """Return the completed entries. `folder.save` writes them. Raises GradingError with the line of a mistake.
+
+    With `expects_inputs`, an entry that fits nothing stays a draft, until the command calls this function again.
+    """
     _check_undone(folder)
     extensions = [line for line, each in folder.decisions.with_lines() if isinstance(each, Extension)]
     folder.decisions.add_comments(extensions)
-    notes: list[str] = []
+    decisions: list[Decision] = []
     for is_answer in False, True:  # an answer is about the score that the other decisions give
         drafts = {
             line: each
@@ -55,12 +60,23 @@ def complete_drafts(folder: GradesFolder) -> list[str]:
             try:
                 completed[line] = _complete(draft, results)
             except GradingError as e:
-                raise folder.decisions.error(line, str(e)) from None
+                if not expects_inputs:
+                    raise folder.decisions.error(line, str(e)) from None
             except msgspec.ValidationError as e:
                 raise folder.decisions.error(line, f"this entry is not valid: {e}") from None
         folder.decisions.complete(completed)
-        notes += map(_describe, completed.values())
-    return notes
+        decisions += completed.values()
+    return decisions
+
+
+def refuse_new_files(completed: Iterable[Decision], before: Course, course: Course) -> None:
+    """Raise GradingError if a command brings new files for an entry that it has completed. It may mean either."""
+    for name in (each.submission for each in completed if isinstance(each, AboutFiles)):
+        if before.everybody[name].digest != course.everybody[name].digest:
+            raise GradingError(
+                f"{DECISIONS} has a new entry about {name}, and this command has new files. If the entry is about the "
+                "earlier files, run `return` first. Otherwise add it after this command. Nothing has changed"
+            )
 
 
 def _check_undone(folder: GradesFolder) -> None:
@@ -69,14 +85,6 @@ def _check_undone(folder: GradesFolder) -> None:
     for line, id in undone.items():
         if id not in known:
             raise folder.decisions.error(line, f"there is no input or upload {one_line(id)}")
-
-
-def _describe(decision: Decision) -> str:
-    start = f"the new entry {decision.__struct_config__.tag!r} in {DECISIONS} is about"
-    if isinstance(decision, AboutGrade):
-        return f"{start} the grade {decision.grade or '(none)'} of {decision.name}, and the score {decision.score:g}"
-    assert isinstance(decision, AboutFiles)
-    return f"{start} the present files of {decision.submission}"
 
 
 def _complete(draft: Draft, results: ClassResults) -> Decision:

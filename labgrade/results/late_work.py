@@ -99,9 +99,10 @@ class LateWork:
 
     def decision(self, current: Current, attempts: Sequence[Attempts]) -> AboutFiles | None:
         """The staff's word about the lateness of these files, unless a later extension has ended it."""
-        decision: AboutFiles | None = None
-        for s in (current.timed, *current.with_same_solution):
-            decision = decision or self._course.decisions.latest(current.name, s.content, Late, OnTime)
+        alike = [current.upload, *current.with_same_solution]
+        has_same_time = any(s.content == current.timed.content for s in alike)
+        versions = alike if has_same_time else [current.timed]  # the staff may have chosen an earlier attempt
+        decision = self._course.decisions.latest_among(versions, Late, OnTime)
         if isinstance(decision, Late) and self.extension(current, attempts) not in (NO_EXTENSION, decision.extension):
             return None
         return decision

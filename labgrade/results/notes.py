@@ -168,7 +168,8 @@ def _on_withdrawn_scores(results: ClassResults) -> Iterator[str]:
     for student in course.roster.students if course.roster else ():
         own = course.matches.submissions.get(student.who, ())
         has_score_or_question = any(results.entries[name] or name in results.questions for name in own)
-        if results.rules.has_uploaded_grade(student) and not (has_score_or_question or results.about_class):
+        is_zero = course.column and course.column.grade(student) == "0"  # as the staff enters it for missing work
+        if results.rules.has_uploaded_grade(student) and not (has_score_or_question or is_zero or results.about_class):
             names[student.who] = student.label
     if names:
         yield (

@@ -8,7 +8,7 @@ from labgrade.base.questions import Answer, Question, pass_new_list, take_back
 from labgrade.results.attempts import Attempts
 from labgrade.store.course import Course
 from labgrade.store.current_files import Current, topic_of_rival
-from labgrade.store.decisions import DIGITS, Correct
+from labgrade.store.decisions import DIGITS, Confirm, Correct
 from labgrade.store.places import download_id
 from labgrade.submissions.submission import Submission
 from labrpc.harness.wording import shown_path, whole_path
@@ -29,6 +29,7 @@ def about_versions(course: Course, current: Current, attempts: Sequence[Attempts
         undo = take_back("If it is an old export", download_id(current.upload.date))
         yield Question(problem, (undo, CONFIRM), f"the group is not that of {download_id(later.date)}")
     if is_corrected(course, current):
+        yield from _about_replaced_files(current)
         return
     if any(each.has_no_attempt_for_files for each in attempts):
         yield _about_unlisted_files(current)
@@ -67,7 +68,8 @@ def _about_rival(current: Current, rival: Submission) -> Question:
             Answer("To grade the other attempt", CHOOSE, rival_id),
         )
         return Question(problem, answers, topic)
-    problem = f"{_folder_of(rival)} has earlier files again, after {_folder_of(graded)} had other ones"
+    between = "it" if rival.path.parent == graded.path.parent else _folder_of(graded)
+    problem = f"{_folder_of(rival)} has earlier files again, after {between} had other ones"
     answers = (
         take_back("If it is an old download", rival_id),
         Answer("To keep the later files, and the rest of this download", ACCEPT),
@@ -108,13 +110,26 @@ def _group_between_equal_exports(course: Course, current: Current) -> Submission
 
 def _about_ended_correction(course: Course, current: Current) -> Iterator[Question]:
     """A commit that changes only a README ends a correction, although the student has not repaired her solution."""
+    topic = "the correction has ended"
     for s in current.with_same_solution:
-        if correction := course.decisions.latest(s.name, s.content, Correct):
-            if correction.instead != correction.files:
-                answers = (
-                    Answer("To keep the correction", CHOOSE, correction.instead),
-                    Answer("To grade the student's own files", ACCEPT),
-                )
-                problem = "the staff has corrected this solution, and only other files have changed since"
-                yield Question(problem, answers, "the correction has ended")
+        correction = course.decisions.latest(s.name, s.content, Correct)
+        if correction and correction.instead != correction.files:
+            answers = (
+                Answer("To keep the correction", CHOOSE, correction.instead),
+                Answer("To grade the student's own files", ACCEPT),
+            )
+            yield Question("the staff has corrected this solution, and only other files have changed", answers, topic)
+        is_answered = any(each.question == topic for each in course.decisions.about(s.name, s.content, Confirm))
+        if correction or is_answered:
             return
+
+
+def _about_replaced_files(current: Current) -> Iterator[Question]:
+    """The staff has chosen files to which a student went back. Since then, she has handed in the other ones again."""
+    last, chosen = current.versions[-1], current.correction
+    dates = current.dates_of(chosen) if chosen else []
+    has_gone_back = dates and dates[-1] > current.dates_of(current.upload)[0]
+    if has_gone_back and last.content == current.upload.content and last.date > dates[-1]:
+        answers = Answer("To grade them", CHOOSE, current.digest), Answer("To stay with the chosen files", ACCEPT)
+        problem = f"{_folder_of(last)} has the files again in whose place the staff has chosen others"
+        yield Question(problem, answers, f"other files after the download {download_id(dates[-1])}")

@@ -14,7 +14,7 @@ from labgrade.platforms.common import Status
 from labgrade.platforms.gradescope import SubmitterKey
 from labgrade.store.class_lists import KeptList, ListHistory
 from labgrade.store.current_files import Current, find_current
-from labgrade.store.decisions import Confirm, Decision, Remove, Restore, Sender
+from labgrade.store.decisions import Confirm, Remove, Restore, Sender
 from labgrade.store.extensions import Extensions
 from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.matches import Matches
@@ -62,7 +62,8 @@ class Course:
     def removed(self) -> set[str]:
         names = set()
         for name, current in self.everybody.items():
-            decision: Decision | None = self.decisions.latest(name, current.upload.content, Remove, Restore)
+            versions = [current.upload, *current.with_same_solution]
+            decision = self.decisions.latest_among(versions, Remove, Restore)
             if isinstance(decision, Remove) and not (decision.until_submitted and self.status(current) == "submitted"):
                 names.add(name)
         return names

@@ -22,7 +22,7 @@ import json
 import os
 import re
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import date, datetime
 from pathlib import Path
 from typing import Annotated, Any, get_args
@@ -216,6 +216,14 @@ class Decisions:
 
     def latest[D: Decision](self, name: str, content: str, *kinds: type[D]) -> D | None:
         return next(reversed(self.about(name, content, *kinds)), None)
+
+    def latest_among(self, versions: Sequence[Submission], *kinds: type[AboutFiles]) -> AboutFiles | None:
+        """Return the last decision of some kinds about any of these versions of one submission."""
+        digests = {s.content[:DIGITS] for s in versions}
+        for each in reversed(self._by_submission.get(versions[0].name, ())):
+            if isinstance(each, kinds) and each.files in digests:
+                return each
+        return None
 
     def add(self, decision: Decision) -> None:
         """Sign a decision, and apply it. `save` writes it."""

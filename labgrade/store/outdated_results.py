@@ -12,11 +12,11 @@ import msgspec
 
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import update_file
+from labgrade.submissions.submission import DOCUMENTS
 from labrpc.harness.wording import listed
 from labrun.labs.own import FILE_NAME
 
 CONDITIONS = "conditions.json"
-DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # among the pages of a lab
 
 
 @dataclass(frozen=True)

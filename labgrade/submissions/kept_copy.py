@@ -40,13 +40,19 @@ def is_intact(kept: Path, digest: str) -> bool:
     """Whether a kept file or folder still has its digest."""
     if kept.is_file():
         return digest_of_files({"": _digest_of(kept)}) == digest
+    files = digests_in(kept)
+    # A tool may have added files, such as __pycache__. But an archive may also have given a folder such a name.
+    without_tools = {name: each for name, each in files.items() if not any(map(is_ignored, name.split("/")))}
+    return kept.is_dir() and digest in (digest_of_files(files), digest_of_files(without_tools))
+
+
+def digests_in(kept: Path) -> dict[str, bytes]:
+    """Return the digest of each file in a kept folder, by the path that the student has given it."""
     files = {}
     for folder, _, names in os.walk(kept):
         for name in names:
             files[Path(folder, _own_name(name)).relative_to(kept).as_posix()] = _digest_of(Path(folder, name))
-    # A tool may have added files, such as __pycache__. But an archive may also have given a folder such a name.
-    without_tools = {name: each for name, each in files.items() if not any(map(is_ignored, name.split("/")))}
-    return kept.is_dir() and digest in (digest_of_files(files), digest_of_files(without_tools))
+    return files
 
 
 def _digest_of(path: Path) -> bytes:

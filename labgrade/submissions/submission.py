@@ -11,7 +11,6 @@ raised: for a full or read-only disk, or for too many open files.
 
 from __future__ import annotations
 
-import filecmp
 import os
 import traceback
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -24,7 +23,7 @@ from labgrade.platforms.gradescope import Receipt
 from labgrade.submissions.export_names import group_files, parse_name, plain_name, readings, result_names
 from labgrade.submissions.find_solution import Work, describe_choice, find_work
 from labgrade.submissions.installed_packages import foreign_imports
-from labgrade.submissions.kept_copy import copy_out, is_intact, keep
+from labgrade.submissions.kept_copy import copy_out, digests_in, is_intact, keep
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Refused, SubmissionCopy
 from labgrade.submissions.submission_copy import copy_submission
@@ -34,6 +33,7 @@ from labrun.labs.description import Piece
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 
 DEFAULT_PIECE = DEFAULT_LAB.subject
+DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # no trial reads these
 
 
 @dataclass(frozen=True, slots=True)
@@ -213,12 +213,18 @@ def _has_late_work(s: Submission, copy: SubmissionCopy) -> bool:
 
 
 def has_same_solution(one: Submission, other: Submission) -> bool:
-    """Whether the kept copies of two folders have equal candidates for each piece."""
-    if not (one.kept_copy and other.kept_copy) or one.work != other.work:
+    """Whether the kept copies of two folders differ only in files on which no score can depend."""
+    if not (one.kept_copy and other.kept_copy and one.kept_copy.is_dir()) or one.work != other.work:
         return False
-    names = [name for work in one.work.values() for name in (*work.files, *work.others, *work.strays)]
-    _, different, missing = filecmp.cmpfiles(one.kept_copy, other.kept_copy, names, shallow=False)
-    return bool(names) and not (different or missing)
+    is_gradable = any(work.files for work in one.work.values())
+    candidates = {name for work in one.work.values() for name in (*work.candidates, *work.files, *work.strays)}
+    digests, other_digests = digests_in(one.kept_copy), digests_in(other.kept_copy)
+    for name, _ in digests.items() ^ other_digests.items():
+        is_unused_module = is_gradable and name.endswith(".py") and name not in candidates
+        is_of_a_tool = any(part.startswith(".") for part in name.split("/"))
+        if not (is_unused_module or is_of_a_tool or name.lower().endswith(DOCUMENTS)):
+            return False
+    return True
 
 
 def check_kept_copy(s: Submission) -> None:

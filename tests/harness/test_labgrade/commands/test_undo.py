@@ -91,6 +91,13 @@ def test_one_student_has_gone_back_to_her_earlier_files(returned):
     assert returned.scores() == {"Ada_Bos_11": 0, "Ben_Eng_12": None}
 
 
+def test_files_that_return_once_more_are_a_question_again(returned):
+    answer(returned, "If the student has gone back", NAME="ada")
+    assert "Ada_Bos_11 has no score yet" in returned.grade(files="two/*")
+    answer(returned, "To grade them")
+    assert returned.scores() == {"Ada_Bos_11": 10, "Ben_Eng_12": 10}
+
+
 def test_answer_about_one_download_does_not_cover_the_next(returned):
     answer(returned, "To keep the later files")
     shutil.copytree("one", "three")

@@ -39,14 +39,20 @@ def test_entry_counts_and_keeps_the_staffs_words(canvas, entry, text, penalty):
     assert all(line in FILE.read_text() for line in (*entry.splitlines(), REASON))
 
 
-@pytest.mark.parametrize(("is_read_first", "score"), [(True, 5), (False, 10)])
-def test_entry_is_about_the_files_after_the_next_command(canvas, is_read_first, score):
+def test_entry_beside_new_files_is_refused_until_it_is_clear_which_it_means(canvas):
     decide('kind = "on time"\nstudent = "Ben Eng"')
-    if is_read_first:
-        assert "is about the present files of engben_12" in canvas.run("return", "out")
     canvas.write("two/engben_LATE_12_6000_raft.py", f"{PASSES}# new")
+    assert "this command has new files" in canvas.follow("grade two/* --out out", status=2)
+    canvas.run("return", "out")
     canvas.grade(gradebook(canvas, "0"), files="two/*")
-    assert canvas.scores()["engben_12"] == score
+    assert canvas.scores()["engben_12"] == 5
+
+
+def test_accept_is_not_for_a_grade_that_only_the_commands_list_shows(canvas):
+    canvas.run("return", "out", gradebook(canvas, "3", "10"))
+    decide('kind = "accept"\nstudent = "Ada Bos"')
+    assert "the gradebook has 9" in canvas.run("return", "out", gradebook(canvas, "9", "10"))
+    assert not canvas.upload()
 
 
 def test_entry_may_be_about_the_grade_in_the_commands_list(canvas):

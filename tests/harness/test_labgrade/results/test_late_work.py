@@ -642,3 +642,22 @@ def test_commit_that_leaves_the_solution_alone_ends_no_correction_unasked(reposi
     assert "the staff has corrected this solution" in push_feedback(repositories)
     assert "questions" not in answer(repositories, purpose)
     assert repositories.scores() == {"ada": 9, "ben": score}
+
+
+def test_correction_of_work_that_cannot_start_outlasts_a_readme(repositories):
+    repositories.write("in/ben/raft.py", "def Make(:")
+    repositories.write("repaired.py", PASSES)
+    repositories.grade()
+    repositories.run("regrade", "out", "ben", "--file=repaired.py")
+    assert "the staff has corrected this solution" in push_feedback(repositories)
+
+
+def test_removal_outlasts_a_readme(repositories):
+    repositories.run("remove", "out", "ben")
+    push_feedback(repositories)
+    assert repositories.scores() == {"ada": 9}
+
+
+def test_new_data_file_is_new_work(repositories):
+    repositories.write("in/ben/settings.json", "{}")
+    assert "ben has no score yet: the policy has a deadline" in repositories.grade()

@@ -74,6 +74,7 @@ SUBJECTS = {
         Code("labgrade/submissions/last_attempt.py"),
         Code("labgrade/store/current_files.py"),
         Code("labgrade/results/doubts.py"),
+        Code("labgrade/results/version_doubts.py"),
     ),
     "matching": (
         Code("labgrade/students/matching.py", without="_ask* _question_* _describe _with_rows"),
