@@ -229,7 +229,7 @@ def has_same_solution(one: Submission, other: Submission) -> bool:
 
 def check_kept_copy(s: Submission) -> None:
     """Raise Refused if somebody has changed or deleted the copy that a grades folder keeps."""
-    if s.kept_copy and not is_intact(s.kept_copy, s.digest):
+    if s.kept_copy and s.digest and not is_intact(s.kept_copy, s.digest):
         raise Refused(
             f"the kept copy of {s.name} is edited or missing: {whole_path(shown_path(s.kept_copy))}. To restore it, "
             "`grade` its download again. To grade a repaired copy, pass it to `regrade --file`"
