@@ -86,7 +86,7 @@ SUBJECTS = {
     ),
     "uploads": (
         Code("labgrade/results/upload/rules.py", without="describe"),
-        Code("labgrade/results/upload/contents.py", only="write_scores _write_for_* _by_number"),
+        Code("labgrade/results/upload/contents.py"),
         Code("labgrade/results/gradebooks.py"),
         Code("labgrade/students/score_column.py"),
         Code("labgrade/store/class_lists.py"),
