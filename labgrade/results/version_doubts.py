@@ -127,9 +127,11 @@ def _about_ended_correction(course: Course, current: Current) -> Iterator[Questi
 def _about_replaced_files(current: Current) -> Iterator[Question]:
     """The staff has chosen files to which a student went back. Since then, she has handed in the other ones again."""
     last, chosen = current.versions[-1], current.correction
-    dates = current.dates_of(chosen) if chosen else []
+    if chosen is None or last.upload or last.receipt:  # on Canvas and Gradescope, each attempt has its number
+        return
+    dates = current.dates_of(chosen)
     has_gone_back = dates and dates[-1] > current.dates_of(current.upload)[0]
     if has_gone_back and last.content == current.upload.content and last.date > dates[-1]:
         answers = Answer("To grade them", CHOOSE, current.digest), Answer("To stay with the chosen files", ACCEPT)
-        problem = f"{_folder_of(last)} has the files again in whose place the staff has chosen others"
+        problem = f"{_folder_of(last)} has the later files again, after the staff had chosen earlier ones"
         yield Question(problem, answers, f"other files after the download {download_id(dates[-1])}")

@@ -167,7 +167,10 @@ def test_download_without_numbers_counts_in_the_order_of_the_commands(course: Sm
         course.grade(files=files)
         assert list(course.scores().values()) == [score]
     answer(course, "If the student has gone back to the earlier files")
-    course.grade()
+    assert list(course.scores().values()) == [0]
+    assert "has the later files again" in course.grade()
+    answer(course, "To stay with the chosen files")
+    assert "questions" not in course.grade()
     assert list(course.scores().values()) == [0]
 
 
