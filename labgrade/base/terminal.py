@@ -24,6 +24,11 @@ def show(*paragraphs: str, file: TextIO | None = None) -> None:
     file.flush()
 
 
+def width_for_tables() -> int:
+    """Return the terminal's width, or 0 if the output goes to a pipe."""
+    return shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
+
+
 def wrap_around_commands(text: str, width: int) -> str:
     """Wrap a text between words. A command stays on one line, even if that line is too long."""
     rows = []

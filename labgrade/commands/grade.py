@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import argparse
 import shlex
-import shutil
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
 from labgrade.base.program import PROGRAM
-from labgrade.base.terminal import show
+from labgrade.base.terminal import show, width_for_tables
 from labgrade.commands.class_lists import may_list_only_extensions, with_class_lists
 from labgrade.commands.decisions import decide_lateness
 from labgrade.commands.folder import for_changing, in_todays_format, open_folder, write_results
@@ -160,8 +159,7 @@ def _run_and_publish(
     writes_upload = not anew and options.roster is not None and not results.has_questions
     next_steps = write_results(results, names if anew else None, writes_upload=writes_upload)
     shown_grades = [g for g in results.grades.values() if not anew or g.name in names]
-    width = shutil.get_terminal_size().columns if sys.stdout.isatty() else 0
-    print(*closing_table(shown_grades, course.grading, trials.tests, width), sep="\n")
+    print(*closing_table(shown_grades, course.grading, trials.tests, width_for_tables()), sep="\n")
     show(*_notes_on_other_pythons(trials), *next_steps)
 
 

@@ -18,6 +18,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading, describe_strictness
 from labgrade.base.scratch import scratch_folder
 from labgrade.base.selection import collect
+from labgrade.base.terminal import show, width_for_tables
 from labgrade.handout.lab_copy import copy_files
 from labgrade.results.grades import Grade, could_not_be_graded, grade, is_finished
 from labgrade.results.hidden_reads import describe_hidden_reads
@@ -55,14 +56,14 @@ def verify(grading: Grading, processes: int) -> int:
             if all(piece.files[0].skeleton for piece in subjects):
                 submissions.append(assemble(grading, copies / SKELETON, pieces, skeletons=subjects))
         batch = open_batch(out, submissions, shipped, tests)
-        print(*batch.news(), sep="\n", flush=True)
+        show(*batch.news())
         run(batch, processes)
         solution, *skeletons = grades = [
             grade(batch.graded_class, graded, Lateness(ON_TIME)) for graded in batch.graded
         ]
         records = batch.graded_class.submissions[SOLUTION].records()["trials"]
         hidden_reads = describe_hidden_reads(records.values(), grading)
-    print(*closing_table(grades, grading, tests), sep="\n")
+    print(*closing_table(grades, grading, tests, width_for_tables()), sep="\n")
     print(*_describe_losses(solution, grading.scoring), sep="\n")
     print(describe_strictness(grading, tests))
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
