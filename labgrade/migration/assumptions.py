@@ -1,4 +1,4 @@
-"""Record as decisions what earlier releases have assumed, and today's grader would ask. So no score changes."""
+"""Record the assumptions of earlier releases as decisions, so that today's grader does not ask about them."""
 
 from __future__ import annotations
 

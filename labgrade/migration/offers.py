@@ -1,4 +1,7 @@
-"""Convert the scores that earlier releases have put into their files to upload. Nobody knows which were imported."""
+"""Convert the scores that earlier releases wrote to `scores.csv` into uploads.
+
+Those releases rewrote the file in each command, and did not record whether the staff imported it.
+"""
 
 from __future__ import annotations
 

@@ -106,7 +106,7 @@ class Attempts:
         return min(each.date for each in same).timestamp()
 
     def _describes_earlier_files(self, row: Row) -> bool:
-        """Whether a row's attempt was known when the staff last passed other files, or came before the next ones."""
+        """Whether a row's attempt belongs to an earlier version of the student's files."""
         earlier_dates = self._current.earlier_dates
         if not earlier_dates:
             return False

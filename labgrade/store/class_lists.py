@@ -182,8 +182,8 @@ def read_list(file: Path) -> bytes:
 def _is_older(roster: Roster, other: Roster) -> bool:
     """Whether the platform's times show that a list was downloaded before another one.
 
-    Each colleague's list has her own time zone. So an earlier time counts only if an equal one shows that the zones
-    agree, or if no zone explains the gap.
+    Moodle writes the times in the zone of the person who downloads the list. So an earlier time counts only if an
+    equal one shows that the zones agree, or if no zone explains the gap.
     """
     has_equal_time = has_earlier_change = has_long_gap = False
     for student in roster.students:

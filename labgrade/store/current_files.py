@@ -61,7 +61,7 @@ class Current:
     def with_same_solution(self) -> list[Submission]:
         """The versions right before the upload that differ only in files that are not graded, the newest first.
 
-        Anybody may push to a repository, such as the staff with its feedback. On a platform, each upload is an attempt.
+        The staff may push its feedback to a repository. On a platform, each upload is a new attempt.
         """
         if self.upload.is_from_platform:
             return []

@@ -30,7 +30,7 @@ class Upload(msgspec.Struct, frozen=True):
     column: str  # ScoreColumn.assignment
     rows: dict[str, UploadRow]  # by Student.key
     pages: dict[str, str] = {}  # by submission: a digest of the results on its feedback page
-    offer: int = 0  # Before 2.1, each command wrote a file to upload, which nobody may have used. This counts them
+    offer: int = 0  # from 1 on for a scores.csv from before 2.1, which the staff may not have imported; otherwise 0
 
     @property
     def id(self) -> str:

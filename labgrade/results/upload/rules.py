@@ -3,9 +3,10 @@
 the student, in the newest class list                              the upload has
 has an answer for this grade and this score                        what the answer says
 has a reopened attempt that she has not submitted                  no row
-is in an upload that no newer list follows, with the same score    no row
-    with a lower score                                             a row
-    with a higher score                                            no row, and the staff gets a question
+is in an upload that no newer list follows, and her score
+    is the same now                                                no row
+    has risen                                                      a row
+    has fallen                                                     no row, and the staff gets a question
 has a grade that equals the score                                  no row
 has no grade, and has had none for this attempt                    a row
 has the lab's last uploaded score, and the score has risen         a row
@@ -188,7 +189,7 @@ class UploadRules:
         """Return the state that follows from an upload which no list has followed; None if the grade decides."""
         if entry.score < last.row.score:
             return "open"
-        if last.upload.offer:  # of an earlier release, so that nobody may have imported it
+        if last.upload.offer:  # an earlier release wrote it, and the staff may not have imported it
             return "row" if entry.score > last.row.score and self._is_equal(entry.grade, entry.score) else None
         if entry.grade != last.row.grade:  # it was made from another list, before an `undo` or a merge in git
             return None
