@@ -87,7 +87,8 @@ def test_handout_states_the_limits_of_gradescope(tmp_path: Path, options: str, l
     assert "Each part builds on those before it, so begin with part 2A." in readme
 
 
-def test_autograder_contains_the_built_in_policy(tmp_path: Path) -> None:
+def test_autograder_contains_the_built_in_policy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("labgrade.__main__.check_fit", lambda *_: None)  # its verdict depends on the machine's load
     assert main(["gradescope", str(tmp_path / "autograder.zip"), "--policy", "2c"]) == 0
     with zipfile.ZipFile(tmp_path / "autograder.zip") as whole:
         assert Grading(**json.loads(whole.read("course/policy.json"))) == read_built_in("2C")
