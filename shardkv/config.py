@@ -46,7 +46,8 @@ __all__ = ["Client", "Config", "Trial"]
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 CONTROLLER_SERVERS = 3
-GIDS = (100, 101, 102)
+FIRST_GID = 100
+GROUPS = 3  # in the lab's tests
 SILENCE = 0.3  # s without a message between the groups, after which their transfers have probably ended
 LAST_QUERY = 2.0  # s for the Query with which the harness explains a hang
 
@@ -58,15 +59,21 @@ class Trial(shardctrler.config.Trial):
     servers_of_groups: Sequence[range] = ()
 
     def make_config(  # type: ignore[override]
-        self, n: int, *, unreliable: bool = False, maxraftstate: int = -1, controls_raft: bool = False
+        self,
+        n: int,
+        *,
+        unreliable: bool = False,
+        maxraftstate: int = -1,
+        controls_raft: bool = False,
+        groups: int = GROUPS,
     ) -> Config:
-        """Return a controller and three groups of n servers, which make snapshots if `maxraftstate` is positive.
+        """Return a controller and some groups of n servers, which make snapshots if `maxraftstate` is positive.
 
         `controls_raft` is for tests that use `cfg.walk`.
         """
         self.maxraftstate = maxraftstate
         self.choose_raft(controls_raft)
-        return Config(self, n, unreliable, maxraftstate)
+        return Config(self, n, unreliable, maxraftstate, groups)
 
     def _history_evidence(self) -> dict[str, Any]:
         """Describe the history of the key whose operation hangs, or else of a wrong or a busy key."""
@@ -93,23 +100,24 @@ class Config(ClerkConfig):
     _callers = (*ClerkConfig._callers, ControllerClient.__module__)
     _trial: Trial
 
-    def __init__(self, trial: Trial, n: int, unreliable: bool, maxraftstate: int) -> None:
+    def __init__(self, trial: Trial, n: int, unreliable: bool, maxraftstate: int, groups: int = GROUPS) -> None:
         super().__init__(trial, CONTROLLER_SERVERS)
         self._prepare_clerks()
         self.maxraftstate = maxraftstate
+        self._gids = tuple(range(FIRST_GID, FIRST_GID + groups))
         self.delays = Delays(self.net, self._routes, self._note, trial.seed)
         trial.servers_of_groups = self._numbers_of_groups
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():
             self.controller = self.add_controller("the controller")
             self.mck = self.make_controller_client(self.controller)
-            self.groups = [self._add(ShardGroup(self, n, gid, self._arguments_for)) for gid in GIDS]
-            for g in range(len(GIDS)):
+            self.groups = [self._add(ShardGroup(self, n, gid, self._arguments_for)) for gid in self._gids]
+            for g in range(groups):
                 self.StartGroup(g)
             self.setunreliable(unreliable)
 
     def __repr__(self) -> str:
-        return f"<Config of a controller and the groups {GIDS}, at {self.seconds():.2f} s>"
+        return f"<Config of a controller and the groups {self._gids}, at {self.seconds():.2f} s>"
 
     def _result_line(self, figures: Figures) -> str:
         return shardctrler.config.PASSED

@@ -256,9 +256,11 @@ def _add_facts_of_walk(outcome: Outcome, body: WalkBody, first_lines: int) -> No
 def _add_facts_of_written(outcome: Outcome, body: WrittenBody, result: TrialResult) -> None:
     outcome.learned = body.result or (sorted(result.stalls.holdable) if result.stalls else ())
     outcome.missed_state = body.cfg.scenario.missed if body.cfg else ""
+    if hasattr(body.cfg, "duties"):
+        outcome.missed_state = outcome.missed_state or body.cfg.duties.missed
     outcome.has_missed_a_state = body.cfg is None or bool(outcome.missed_state)
     if result.stalls:
-        outcome.has_missed_a_state |= result.stalls.has_held_in_vain
+        outcome.has_missed_a_state |= result.stalls.has_held_in_vain or bool(result.stalls.unreached)
     if result.rules:
         outcome.unchecked = result.rules.unchecked
 

@@ -6,9 +6,11 @@ part 2D they make snapshots. The lab's tests ask here which servers have applied
 
 from __future__ import annotations
 
+import contextlib
+import functools
 import io
 import threading
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -33,6 +35,7 @@ class ServiceState:
     log: dict[int, Any]  # index to command
     last_applied: int = 0
     last_command: int = 0  # the index of the last command that this instance has applied; snapshots do not count
+    has_installed: bool = False  # whether this instance has taken a snapshot from applyCh
 
 
 class Services:
@@ -61,6 +64,7 @@ class Services:
         self._fail = fail
         self._note = note
         self._observer = observer
+        self._postponed: dict[int, Callable[[], None]] | None = None  # by server; see `postponing_snapshots`
         self._mu = threading.Lock()  # guards everything else
         self._current = [ServiceState({}) for _ in range(n)]  # of each server's newest instance
         self._has_shown_logs = False  # the first two that differ
@@ -74,6 +78,16 @@ class Services:
         """Return the index of the last command that the newest instance of server i has applied, or 0."""
         with self._mu:
             return self._current[i].last_command
+
+    def last_applied(self, i: int) -> int:
+        """In part 2D: return the last index in the state of server i's newest service."""
+        with self._mu:
+            return self._current[i].last_applied
+
+    def has_installed(self, i: int) -> bool:
+        """Return whether the newest instance of server i has given its service a snapshot on applyCh."""
+        with self._mu:
+            return self._current[i].has_installed
 
     def restart(self, i: int, snapshot: bytes) -> tuple[ServiceState, str]:
         """Return a service for a new instance of server i, from its saved snapshot if there is one.
@@ -104,6 +118,7 @@ class Services:
                 if may_install is None or may_install(m.SnapshotTerm, m.SnapshotIndex, m.Snapshot):
                     with self._mu:
                         error = self.ingestSnap(i, service, m.Snapshot, m.SnapshotIndex)
+                        service.has_installed = True
             elif m.CommandValid:
                 expected = service.last_applied + 1
                 if m.CommandIndex == expected:
@@ -114,11 +129,40 @@ class Services:
                     )
                 service.last_applied = m.CommandIndex
                 if self._is_snapshot_due(i, m.CommandIndex, interval):
-                    snapshot = self._make_snapshot(service, m.CommandIndex)
-                    self._observer.made_snapshot(i, incarnation, m.CommandIndex, snapshot)
-                    cast(SnapshotRaft, rf).Snapshot(m.CommandIndex, snapshot)
+                    call = functools.partial(self._call_snapshot, i, incarnation, service, rf, m.CommandIndex)
+                    if not self._postpones(i, rf, call):
+                        call()
             if error:
                 self._fail(error, self._describe_conflict(error, i, m))
+
+    def take_snapshot(self, i: int, incarnation: int, rf: Raft, index: int) -> None:
+        """Call Snapshot from the caller's thread, with an index that server i's newest service has applied."""
+        self._note(f"the service of {i} calls Snapshot({index}) from another thread", "")
+        self._call_snapshot(i, incarnation, self._current[i], rf, index)
+
+    def _call_snapshot(self, i: int, incarnation: int, service: ServiceState, rf: Raft, index: int) -> None:
+        snapshot = self._make_snapshot(service, index)
+        self._observer.made_snapshot(i, incarnation, index, snapshot)
+        cast(SnapshotRaft, rf).Snapshot(index, snapshot)
+
+    @contextlib.contextmanager
+    def postponing_snapshots(self) -> Iterator[None]:
+        """Let no service call Snapshot within a block. At its end, each one makes the last call that was due."""
+        postponed = self._postponed = {}
+        try:
+            yield
+        finally:
+            self._postponed = None
+        for call in list(postponed.values()):
+            call()
+
+    def _postpones(self, i: int, rf: Raft, call: Callable[[], None]) -> bool:
+        """A killed Raft may never return from Snapshot, so its call must stay in its own service's thread."""
+        postponed = self._postponed
+        if postponed is None or is_killed(rf):
+            return False
+        postponed[i] = call
+        return True
 
     def _describe_conflict(self, error: str, i: int, m: ApplyMsg) -> str:
         """Put an error about two commands at one index into plain words. Return "" for another error."""

@@ -2,7 +2,7 @@
 
 A scenario runs with the key/value service, the controller and the sharded service if it gets its servers from
 `one_group` and its clients from `new_client`, calls only their `write`, `overwrite` and `read`, and ends with
-`finish_and_check`. Apart from `cfg.scenario`, it may use only `cfg.delays` and `cfg.check_answers`.
+`finish_and_check`. Apart from `cfg.scenario`, it may use only `cfg.delays`, `cfg.sleep` and `cfg.check_answers`.
 
 Unlike in lab 2, a scenario goes on after a wait in vain: its faults are legal in any state, so its last check is still
 valid. Therefore a scenario may wait for an operation only where the servers have to answer whatever it has missed.
@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
+from kvraft._harness.scenarios.catching_up import CatchingUp
 from kvraft._harness.scenarios.similar_operations import PlannedOperation, similar_pairs
 from kvraft._harness.service_group import ServiceGroup
 from labrpc.harness.cluster import TIME_LIMIT
@@ -31,17 +32,14 @@ MAX_FILLINGS = 200  # entries of more than 40 bytes exceed the limit of 8,000 by
 class ServiceSteering(Steering):
     """Steers the servers of a service, and their clerks. `make_client` returns a client that reaches all servers."""
 
+    _groups: list[ServiceGroup]  # type: ignore[assignment]
+
     def __init__(self, cfg: ClerkConfig, delays: Delays, make_client: Callable[[], ClerkUser[Any]]) -> None:
         super().__init__(cfg, delays)
         self._cfg = cfg
         self._make_client: Callable[[], Any] = make_client
         self._open: dict[ClerkUser[Any], threading.Thread] = {}
         self._avoided_ends: list[str] = []
-
-    def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
-        if error is None and self.missed:
-            self._cfg.print(f"  this pass may show nothing, because the scenario timed out waiting until {self.missed}")
-        return super().__exit__(kind, error, traceback)
 
     # --- any state ---
 
@@ -52,14 +50,6 @@ class ServiceSteering(Steering):
         self.missed = self.missed or state
         if self._cfg.seconds() > LAST_MISS:
             self._require(state, condition, 0)
-
-    def _waits_for(self, state: str, condition: Callable[[], object], seconds: float) -> bool:
-        """Wait for a state that a design may skip, and return whether it is reached. The log shows both outcomes."""
-        with self._cfg._checks.step(f"wait until {state}"):
-            is_reached = self.happens(condition, seconds)
-        if not is_reached:
-            self._cfg._note(f"timed out waiting until {state}")
-        return is_reached
 
     # --- servers ---
 
@@ -170,6 +160,7 @@ class ServiceSteering(Steering):
         self._delays.hold_replies([leader], client)
         self.begin(operation, *args)
         self.wait_until_held([leader], client)
+        self.confirm_leader(leader)  # or else the reply is a refusal
         self._delays.hold_requests(client, [server for group in self._groups for server in group._numbers])
 
     def has_returned(self, *clients: ClerkUser[Any]) -> bool:
@@ -178,9 +169,13 @@ class ServiceSteering(Steering):
 
     # --- saved states ---
 
-    def has_saved(self, servers: Collection[int], text: str) -> bool:
-        """Return whether the saved log of any of these servers contains a text."""
-        return any(text.encode() in self._persister_of(server).ReadRaftState() for server in servers)
+    def has_saved(self, servers: Collection[int], text: str, times: int = 1) -> bool:
+        """Return whether the saved log of any of these servers contains a text, at least so many times."""
+        return any(self._persister_of(server).ReadRaftState().count(text.encode()) >= times for server in servers)
+
+    def _has_installed(self, server: int) -> bool:
+        group = next(group for group in self._groups if server in group._numbers)
+        return group._progress.has_installed(group._instance_of(group._numbers.index(server)))
 
     def wait_for_save(self, server: int) -> None:
         """Wait until a server saves a changed state, as after a new entry."""
@@ -220,21 +215,39 @@ class ServiceSteering(Steering):
     # --- checks ---
 
     def finish(self) -> None:
-        """Call `heal`, let each clerk reach all servers, and check that the pending operations return."""
+        """Call `heal`, and let each clerk reach all servers. The servers must catch up, and the operations return."""
         self.heal()
         while self._avoided_ends:
             self._cfg._allow(self._avoided_ends.pop(), True)
+        catching_up = CatchingUp(self._cfg, {group: group.All() for group in self._groups})
         for client, thread in self._open.items():
             self._cfg.wait_for_client(thread, client)
+        catching_up.check()
 
-    def finish_and_check(self, *keys: str) -> None:
-        """Call `finish`, read some keys with a new clerk, and check the history."""
+    def finish_and_check(self, *keys: str, at: int | None = None) -> None:
+        """Call `finish`, read these keys and all earlier ones with a new clerk, and check the history.
+
+        With `at`, that server is elected first, and the scenario is reached only if it answers the reads.
+        """
         self.finish()
+        if at is None:
+            self._read_and_check(keys)
+            return
+        if not self.leads(at):
+            self.elect(at)
+        state = self._state(at)
+        self._read_and_check(keys)
+        self.confirm(f"server {at} answers the last reads", lambda: self.leads(at) and self._state(at) == state)
+
+    def _read_and_check(self, keys: Sequence[str]) -> None:
         client = self.new_client()
-        for key in keys:
+        for key in dict.fromkeys([*keys, *(operation.key for operation in self._cfg.history)]):
             client.Get(key)
         self._cfg.check_history()
 
 
 def _client_of(method: Any) -> ClerkUser[Any]:
-    return cast("ClerkUser[Any]", method.__self__)
+    client = getattr(method, "__self__", None)
+    if not isinstance(client, ClerkUser):
+        raise TypeError(f"an operation is a method of a client, such as client.Append, and not {method!r}")
+    return client

@@ -19,6 +19,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
+from kvraft._harness.scenarios.catching_up import CatchingUp
 from kvraft._harness.scenarios.echo import Echo
 from kvraft._harness.scenarios.raft_control import OwnRaftControl, Pause, RaftControl, StandInControl
 from kvraft._harness.scenarios.steering import ServiceSteering
@@ -33,6 +34,7 @@ KEYS = ("a", "ab", "b")  # in part 4B, the first two are in one shard
 MAX_SEARCH = 300_000  # steps for the order of one key's operations, which take about as long as a walk
 FIRST_HEARTBEAT = 0.25  # s after an election. A leader may send it only at its next tick
 SHORT_PATIENCE = 3.0  # s in which most services answer after the faults
+MAX_OPERATION_TIME = 0.5  # s for which `wait_until_idle` waits
 MAX_SAVE_TIME = 0.1  # s for which `restart_in_save` waits
 MIN_CHECKED_LIMIT = 1000  # of maxraftstate, as in the lab's tests. A single entry may exceed 8 times a smaller limit
 MAX_ECHO_TIME = 1.0  # s for the replies
@@ -109,6 +111,11 @@ class Walk:
         """Let a client begin an operation in the background, as in `begin(1, "Put", "a", "x")`, unless it is busy."""
         if self.is_idle(client) and self.is_valid(method, *args):
             self._begin(self.clients[client], method, *args)
+
+    def wait_until_idle(self, client: int) -> None:
+        """Wait up to 0.5 s until a client's operation has returned."""
+        if client in self.clients and (thread := self.clients[client]._thread):
+            self._cfg.wait_for(thread, MAX_OPERATION_TIME)
 
     def _begin(self, client: ClerkUser[Any], method: str, *args: Any) -> None:
         previous = client._thread
@@ -286,7 +293,7 @@ class Walk:
         Each client must then read each key.
         """
         self._end_faults(keeps_minorities=True)
-        self._await_answers()
+        self._check_recovery()
         self._let_all_clients_read()
 
     def _let_all_clients_read(self, keys: Sequence[str] | None = None) -> None:
@@ -296,9 +303,9 @@ class Walk:
             self._await_answers()
 
     def settle(self) -> None:
-        """End the faults, wait until each `delay_applying` is over, and check that the pending operations return."""
+        """End the faults, including each `delay_applying`. The operations must return, and the servers catch up."""
         self._end_faults(keeps_minorities=False)
-        self._await_answers()
+        self._check_recovery()
 
     def read_at_each_leader(self) -> None:
         """Call `settle`, and let a new client read each key, with each server as the leader in turn."""
@@ -350,7 +357,8 @@ class Walk:
             self._await_answers()
 
     def _keys(self) -> Sequence[str]:
-        return KEYS
+        """Return the keys that the checks read."""
+        return list(dict.fromkeys([*KEYS, *(operation.key for operation in self._cfg.history)]))
 
     def _check_history(self) -> None:
         """Many clients that write equal values can make a correct history too hard to decide. That is no failure."""
@@ -372,18 +380,30 @@ class Walk:
             if not keeps_minorities:
                 self.reconnect(g)
 
+    def _check_recovery(self) -> None:
+        """Check the servers before a further operation or an election can heal one that is stuck."""
+        catching_up = CatchingUp(self._cfg, {group: self._majority(g) for g, group in enumerate(self._groups)})
+        self._await_answers()
+        if not self._steering.happens(lambda: catching_up.lag() is None, SHORT_PATIENCE):
+            self._note_overdue("a server does not catch up")
+            catching_up.check(self._time_to_catch_up())
+            self.is_overdue = False
+
     def _await_answers(self) -> None:
         def has_returned() -> bool:
             return not self._busy
 
         if not self._steering.happens(has_returned, SHORT_PATIENCE):
-            self.is_overdue = True
-            if not self.is_patient:
-                self._cfg.fail("an operation has not returned", "the walk did not wait long", kind="duty", cause="duty")
+            self._note_overdue("an operation has not returned")
             self._steering.happens(has_returned, self._time_to_catch_up())
             self._cfg.check_answers()
             self._steering.happens(has_returned)  # a thread ends a moment after its operation
             self.is_overdue = False
+
+    def _note_overdue(self, message: str) -> None:
+        self.is_overdue = True
+        if not self.is_patient:
+            self._cfg.fail(message, "the walk did not wait long", kind="duty", cause="duty")
 
     def _time_to_catch_up(self) -> float:
         """Return the seconds that a correct service may need before the time limit for an answer begins."""

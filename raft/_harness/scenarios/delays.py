@@ -222,6 +222,10 @@ class Delays:
             if held.request and held.sender in senders and held.receiver in receivers
         ]
 
+    def _holds_message_of(self, senders: Collection[int] | None) -> bool:
+        """Whether a message of these senders is held, or with None any message."""
+        return any(held.request and (senders is None or held.sender in senders) for held in self._held)
+
     def hold_service(self, server: int, index: int, *, until: Callable[[], object] = lambda: True) -> None:
         """Pause a server's service when it has received the entry at `index`, before it applies that entry.
 
@@ -381,15 +385,21 @@ class Delays:
             return self._delay(held, min(1000 * hold.seconds, labrpc.LONG_DELAY_MS) * self._rng.random())
         if hold.releases_at is not None:
             return self._delay(held, 1000 * max(0.0, hold.releases_at - time.monotonic()))
-        return held.gate.wait(labrpc.LONG_DELAY_MS) and held.arrives
+        if held.gate.wait(labrpc.LONG_DELAY_MS):
+            return held.arrives
+        self._forget(held)  # it is lost, so no scenario may count on it
+        return False
 
     def _delay(self, held: _Held, ms: float) -> bool:
         """Wait for some time, or until `release` or `lose`. Return whether the message arrives."""
         if held.gate.wait(ms):
             return held.arrives
+        self._forget(held)
+        return True
+
+    def _forget(self, held: _Held) -> None:
         with self._mu:
             self._held = [other for other in self._held if other is not held]
-        return True
 
 
 def _is_of(request: labrpc.Request | None, method: str) -> bool:

@@ -1,13 +1,13 @@
 """Checks that servers still do their duties after faults, as `cfg.duties`. Hunts use them; the lab's tests do not.
 
-    cfg.duties.check_applied()        # all servers apply what the leader has, without a further command
+    cfg.duties.check_applied()        # the servers recover without a further command, election or snapshot
     cfg.duties.check_leader(2)        # server 2 starts an election, wins it, and sends heartbeats
     cfg.duties.check_leader(2, 7)     # it also commits the command 7
     cfg.duties.check_timeouts()       # each follower and candidate starts an election if it hears nothing
 
-The running servers must be connected, and all delays must have ended. For `check_leader`, all servers must run. A check
+A majority must be connected, and all delays must have ended. For `check_leader`, all servers must be connected. A check
 warns if a server takes more than 10 s for one step, and fails the test after 20 s. It ends without a verdict if the
-server gets no chance to do its duty.
+server gets no chance to do its duty, and a written scenario is then not reached.
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ POLL = 0.05  # s
 class Due(NamedTuple):
     """A step that a server owes. Its time counts for as long as all fields stay the same."""
 
-    server: int
+    server: int | None  # None for an election, which no single server owes
     message: str
     facts: str
 
@@ -58,19 +58,32 @@ class Duties:
 
     def __init__(self, group: RaftGroup, services: Services, one: Callable[[Any, int, bool], int]) -> None:
         self.warnings: dict[str, str] = {}
+        self.missed = ""  # the aim of the first check that has ended without a verdict
         self.has_ended_with_one_way_cut = False  # whether a check has failed while it dropped the followers' requests
         self._group = group
         self._cluster = group._cluster
         self._services = services
         self._one = one
 
-    def check_applied(self) -> None:
-        """In lab 2, from part 2B on: all servers must apply the leader's entries, although no new command arrives.
+    def check_applied(self, extra_time: float = 0.0) -> None:
+        """The connected servers must hear from a leader, and apply its entries, although nothing prompts them.
 
-        This covers the entries that the leader has applied, or has accepted in its term.
+        Meanwhile no command arrives, and the services take no snapshots. The check covers the entries that the leader
+        has applied, or has accepted in its term. Each step may take `extra_time` seconds longer than usual.
         """
-        # A leader commits the entries of older terms only together with one of its own.
-        self._watch("all servers apply without a further command", self._applying())
+        with self._left_alone() as looks:
+            self._watch("the servers catch up without a further command", looks, extra_time)
+
+    def _recovers_within(self, seconds: float) -> bool:
+        """Return whether the servers pass `check_applied` within some seconds. This gives no verdict."""
+        cluster = self._cluster
+        deadline = cluster.seconds() + seconds
+        with self._left_alone() as looks, cluster._checks.step("wait until the servers catch up by themselves"):
+            for _ in looks:
+                if cluster.seconds() > deadline:
+                    return False
+                cluster.sleep(POLL)
+        return True
 
     def check_leader(self, server: int, command: Any = None) -> None:
         """Let only this server win an election. It must win, send heartbeats, and commit `command` if there is one."""
@@ -106,29 +119,30 @@ class Duties:
 
     # --- waiting and judging ---
 
-    def _watch(self, name: str, looks: Looks) -> bool:
+    def _watch(self, name: str, looks: Looks, extra_time: float = 0.0) -> bool:
         """Wait for a duty. Return whether it was done, or False if the check has no verdict."""
         cluster = self._cluster
         began = since = cluster.seconds()
+        limit = MAX_DELAY + extra_time
         last: Due | None = None
         with cluster._checks.begin(name) as check:
             for due in looks:
                 now = cluster.seconds()
                 if due != last:
-                    self._warn_if_slow(last, since)
+                    self._warn_if_slow(last, since, SLOW + extra_time)
                     last, since = due, now
-                if due and now > since + MAX_DELAY:
-                    self._fail(due.server, due.message, f"{due.facts}; unchanged for {MAX_DELAY:g} s")
+                if due and now > since + limit:
+                    self._fail(due.server, due.message, f"{due.facts}; unchanged for {limit:.0f} s")
                 if (since if due else now) > began + MAX_WAIT_FOR_CHANCE or now > LAST_MOMENT:
-                    check.success = "ended"
+                    check.success, self.missed = "ended", self.missed or name
                     return False
                 cluster.sleep(POLL)
-            self._warn_if_slow(last, since)
+            self._warn_if_slow(last, since, SLOW + extra_time)
         return True
 
-    def _warn_if_slow(self, due: Due | None, since: float) -> None:
+    def _warn_if_slow(self, due: Due | None, since: float, limit: float) -> None:
         now = self._cluster.seconds()
-        if due and now > since + SLOW:
+        if due and now > since + limit:
             warning = f"slow in a liveness check: from {since:.2f} s to {now:.2f} s, {due.message}: {due.facts}"
             self._warn("slow duty", warning)
 
@@ -136,35 +150,59 @@ class Duties:
         self.warnings.setdefault(kind, warning)
         self._cluster.print(f"  warning: {warning}")
 
-    def _fail(self, server: int, message: str, facts: str) -> NoReturn:
+    def _fail(self, server: int | None, message: str, facts: str) -> NoReturn:
+        if server is None:
+            self._cluster.fail(message, facts, kind="no election")
         self._cluster.fail(message, facts, kind="duty", cause="duty", servers=[server])
 
+    def _connected(self) -> list[int]:
+        return [i for i in self._group._running if self._group.connected[i]]
+
     def _states(self) -> dict[int, tuple[int, bool]]:
-        return {i: self._group.GetState(i) for i in self._group._running}
+        return {i: self._group.GetState(i) for i in self._connected()}
 
     def _newest_leader(self) -> tuple[int, int] | None:
-        """Return the newest term that a server says it leads, and this server."""
+        """Return the newest term that a connected server says it leads, and this server."""
         return max(((term, i) for i, (term, leads) in self._states().items() if leads), default=None)
 
-    # --- applying ---
+    # --- recovering ---
 
-    def _applying(self) -> Looks:
+    @contextlib.contextmanager
+    def _left_alone(self) -> Iterator[Looks]:
+        """Only watch the servers, because a command, an election or a snapshot can heal a stuck one."""
+        links: set[tuple[int, int]] = set()
+
+        def note(sender: int, receiver: int) -> bool:
+            links.add((sender, receiver))
+            return True
+
+        with self._services.postponing_snapshots(), _intercepting(self._group, note):
+            yield self._recovering(links)
+
+    def _recovering(self, links: Collection[tuple[int, int]]) -> Looks:
+        """`links` has the sender and the receiver of each request, and grows meanwhile. The leader may change."""
+        connected = self._connected()
         while True:
             if not (newest := self._newest_leader()):
-                yield None
+                yield Due(None, "expected one leader, got none", f"the connected servers are {connected}")
                 continue
             term, leader = newest
-            index = self._services.last_command(leader)
-            accepted_index, accepted_term = last_accepted(self._group.rafts[leader])
-            if accepted_term == term:
-                index = max(index, accepted_index)
-            if not (due := self._unapplied(leader, term, index)):
+            if neglected := [i for i in connected if i != leader and (leader, i) not in links]:
+                yield _without_heartbeats(leader, term, neglected)
+            elif due := self._unapplied(leader, term, self._last_owed(leader, term)):
+                yield due
+            else:
                 return
-            yield due
+
+    def _last_owed(self, leader: int, term: int) -> int:
+        """A leader commits the entries of older terms only together with one of its own, so it owes no others."""
+        index = self._services.last_command(leader)
+        accepted_index, accepted_term = last_accepted(self._group.rafts[leader])
+        return max(index, accepted_index) if accepted_term == term else index
 
     def _unapplied(self, leader: int, term: int, index: int) -> Due | None:
         """Return the step that is due until all servers have applied the entries of a leader up to an index."""
-        everyone = set(self._group._running)
+        everyone = set(self._connected())
         if index <= 0 or self._services.applied(index).keys() >= everyone:
             return None
         for first in itertools.count(1):
@@ -180,7 +218,7 @@ class Duties:
 
     def _timing_out(self, senders: Collection[int]) -> Looks:
         """Look at each server until it is among the `senders`, which grow meanwhile."""
-        connected = [i for i in self._group._running if self._group.connected[i]]
+        connected = self._connected()
         if len(connected) < 2:
             return  # the network shows no request to a disconnected server
         for server in connected:
@@ -234,8 +272,7 @@ class Duties:
         server, before = network.server, network.sent.copy()
         peers = [i for i in range(self._group.n) if i != server]
         while neglected := [i for i in peers if network.sent[server, i] == before[server, i]]:
-            facts = f"it says that it leads term {term}, and {named_servers(neglected)} got no request"
-            yield Due(server, f"server {server} leads, but sends no heartbeats", facts)
+            yield _without_heartbeats(server, term, neglected)
 
     def _committing(self, server: int, term: int, command: Any) -> Looks:
         if command is None:
@@ -246,6 +283,11 @@ class Duties:
             yield Due(server, f"server {server} leads, but refuses commands", f"it says that it leads term {term}")
         while due := self._unapplied(server, term, answer[0]):
             yield due
+
+
+def _without_heartbeats(leader: int, term: int, neglected: Collection[int]) -> Due:
+    facts = f"it says that it leads term {term}, and {named_servers(neglected)} got no request"
+    return Due(leader, f"server {leader} leads, but sends no heartbeats", facts)
 
 
 def _silence_of(server: int) -> Due:

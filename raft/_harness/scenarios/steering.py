@@ -10,6 +10,9 @@ No wait judges the solution, because a correct design may rule out the state for
 `with` block, and sets `missed`. In lab 2, a liveness check then decides whether a server has owed an action. A
 service's scenario goes on instead (kvraft._harness.scenarios.steering).
 
+A pass must show that the situation has happened. So a scenario calls `confirm` for each part of its situation that none
+of its waits has shown, such as a snapshot that it relies on.
+
 Servers are numbers in the trial. The waits read no field of a message, so they work with any names.
 """
 
@@ -34,6 +37,7 @@ POLL = 0.01  # s between two looks at a state
 MAX_WAIT = 5.0  # s. The lab allows as long for an election, and a held message is lost after 7 s
 HANDLING_TIME = 0.005  # s in which a server reacts to a message
 MAX_VICTORY_TIME = 0.15  # s in which a candidate counts a vote, even if it does so only at its next tick
+MAX_SNAPSHOT_TIME = 0.5  # s in which a server saves or passes on a snapshot that it has got
 MAX_RIVALS = 20  # elections in `elect_rival`
 MAX_QUICK_REPLIES = 2000  # in a scenario
 FAILED_ELECTIONS = (4, 8)  # after which `elect` lets its server catch up; a voter may ignore the first few
@@ -66,9 +70,13 @@ class Steering:
         self._delays.follow_replies(self._note_reply)
 
     def __exit__(self, kind: object, error: BaseException | None, traceback: object) -> bool:
+        if error is None and self.missed:
+            self._cluster.print(
+                f"  this pass may show nothing, because the scenario timed out waiting until {self.missed}"
+            )
         if not isinstance(error, _NotReached):
             return False
-        self.missed = str(error)
+        self.missed = self.missed or str(error)
         self._cluster.print(f"  this pass shows nothing, because the scenario timed out waiting until {self.missed}")
         return True
 
@@ -100,6 +108,19 @@ class Steering:
         """Wait until `condition()` is true. In the output, `state` continues the words "wait until"."""
         self._require(state, condition, seconds)
 
+    def confirm(self, state: str, condition: Callable[[], object], seconds: float = 0) -> None:
+        """Count the scenario as not reached unless `condition()` is true within `seconds`. The scenario goes on."""
+        if not (condition() or self._waits_for(state, condition, seconds)):
+            self.missed = self.missed or state
+
+    def _waits_for(self, state: str, condition: Callable[[], object], seconds: float) -> bool:
+        """Wait for a state that a design may skip, and return whether it is reached. The log shows both outcomes."""
+        with self._cluster._checks.step(f"wait until {state}"):
+            is_reached = self.happens(condition, seconds)
+        if not is_reached:
+            self._cluster._note(f"timed out waiting until {state}")
+        return is_reached
+
     def _require(self, state: str, condition: Callable[[], object], seconds: float) -> None:
         """Wait for a state without which no scenario can go on."""
         with self._cluster._checks.step(f"wait until {state}"):
@@ -116,6 +137,10 @@ class Steering:
     def leads(self, server: int) -> bool:
         """Return whether a server is running, and says that it is the leader."""
         return self._runs(server) and self._state(server)[1]
+
+    def confirm_leader(self, server: int) -> None:
+        """Count the scenario as not reached unless this server says that it leads."""
+        self.confirm(f"server {server} leads", lambda: self.leads(server))
 
     def wait_for_leader(self, servers: Collection[int] | None = None) -> list[int]:
         """Wait until all running servers, or the given ones, are in one leader's term. Return them, leader first."""
@@ -201,7 +226,11 @@ class Steering:
         self.wait_until(f"{text!r} reaches {named_servers(servers)}", have_received)
 
     def deliver(self, senders: Collection[int] | None = None) -> None:
-        """Deliver these senders' held messages in their original order, and give the receivers time to react."""
+        """Deliver these senders' held messages in their original order, and give the receivers time to react.
+
+        If there is none, the scenario is not reached.
+        """
+        self.confirm("a held message arrives", lambda: self._delays._holds_message_of(senders))
         self._delays.release(senders, in_order=True)
         self._cluster.sleep(HANDLING_TIME)
 
@@ -214,6 +243,27 @@ class Steering:
                 if group._instances[i] is None:
                     group.start1(i)
                 group.connect(i)
+
+    # --- snapshots ---
+
+    def confirm_snapshots(self, *servers: int) -> None:
+        """Count the scenario as not reached unless each of these servers has saved a snapshot, or does so soon."""
+
+        def have_saved() -> bool:
+            return all(self._persister_of(server).SnapshotSize() for server in servers)
+
+        self.confirm(f"there is a saved snapshot on {named_servers(servers)}", have_saved, MAX_SNAPSHOT_TIME)
+
+    def confirm_installed(self, server: int) -> None:
+        """Count the scenario as not reached unless this server's service has got a snapshot on `applyCh`.
+
+        Only the time since the server's last start counts.
+        """
+        state = f"the service of server {server} gets a snapshot"
+        self.confirm(state, lambda: self._has_installed(server), MAX_SNAPSHOT_TIME)
+
+    def _has_installed(self, server: int) -> bool:
+        raise NotImplementedError
 
     # --- crashes ---
 
@@ -301,6 +351,23 @@ class RaftSteering(Steering):
         elif len(group._running) > group.n // 2:
             self._duties.check_applied()
 
+    def _has_installed(self, server: int) -> bool:
+        return self._services.has_installed(server)
+
+    def check_progress(self, command: Any = None) -> None:
+        """In lab 2: check that the connected servers catch up by themselves. Only then let them agree on `command`."""
+        self._duties.check_applied()
+        if command is not None:
+            self._duties._one(command, len(self._duties._connected()), True)
+
+    def take_snapshot(self, server: int, index: int) -> None:
+        """In part 2D: let a server's service call `Snapshot` with any index that it has applied, even an old one."""
+        group, i = self._place_of(server)
+        self.wait_until(f"entry {index} is applied on server {server}", lambda: self._services.last_applied(i) >= index)
+        rf = group.rafts[i]
+        assert rf is not None, f"server {server} is down"
+        self._services.take_snapshot(i, group._incarnations[i], rf, index)
+
     def start(self, server: int, *commands: Any) -> int:
         """In lab 2, from part 2B on: submit commands to a leader, and return the index of the last one."""
         group, i = self._place_of(server)
@@ -352,9 +419,11 @@ class RaftSteering(Steering):
         self._delays.drop_requests(others, [leader])
         self.wait_for_leader(others)
         self._delays.hold_requests([leader], [follower], containing=containing)
+        answers = self.watch_replies([follower], [leader])
 
         def has_stepped_down() -> bool:
             self._delays.release([leader])
             return not self.leads(leader)
 
         self.wait_until("the old leader steps down", has_stepped_down)
+        self.confirm("the follower answers the old leader", answers, HANDLING_TIME + POLL)

@@ -14,7 +14,9 @@ So a walk stays valid when shrinking removes steps or servers. Only the checks j
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+import contextlib
+from collections.abc import Callable, Collection, Iterator
+from typing import Any
 
 import labrpc
 from raft._harness.raft_group import RaftGroup
@@ -127,11 +129,19 @@ class RaftWalk:
             if commands > LONG_BURST:
                 self._cluster.sleep(BURST_GAP)
 
-    def _start(self, server: int) -> tuple[int, int] | None:
-        """Submit the next command. Return it with its index, if the server accepts it."""
+    def offer(self, server: int, *commands: Any) -> None:
+        """Call a server's `Start` with these very commands, which may equal earlier ones."""
+        if server not in self.running():
+            return
+        for command in commands:
+            self._start(server, command)
+
+    def _start(self, server: int, command: Any = None) -> tuple[Any, int] | None:
+        """Submit a command, by default the next new one. Return it with its index, if the server accepts it."""
         rf = self._group.rafts[server]
         assert rf is not None
-        command = FIRST_COMMAND + self._commands
+        if command is None:
+            command = FIRST_COMMAND + self._commands
         self._commands += 1
         index, _, is_leader = rf.Start(command)
         if not is_leader:
@@ -144,6 +154,15 @@ class RaftWalk:
         if self._last_index and server in self.running():
             state = f"server {server} has applied entry {self._last_index}"
             self._wait(state, lambda: server in self._services.applied(self._last_index), MAX_COMMIT_TIME)
+
+    def take_snapshot(self, server: int, behind: int = 0) -> None:
+        """In part 2D: let a server's service call `Snapshot` now, for its last applied index minus `behind`.
+
+        A service that polls the size of the state makes such calls. They may repeat an index, or be outdated.
+        """
+        rf = self._group.rafts[server] if server in self.running() else None
+        if rf is not None and (index := self._services.last_applied(server) - behind) > 0:
+            self._services.take_snapshot(server, self._group._incarnations[server], rf, index)
 
     def _wait(self, state: str, condition: Callable[[], object], seconds: float) -> None:
         deadline = min(self._cluster.seconds() + seconds, LAST_WAIT)
@@ -195,7 +214,7 @@ class RaftWalk:
     def check_applied(self) -> None:
         """End the faults. All servers must then apply the leader's entries, although no new command arrives."""
         self._end_faults(range(self._group.n))
-        self._duties.check_applied()
+        self._check_recovery()
 
     def check_leader(self, server: int) -> None:
         """Call `finish`, and let only this server win an election. It must win, send heartbeats, and commit."""
@@ -204,7 +223,7 @@ class RaftWalk:
             self._duties.check_leader(server, f"led by {server}" if self._has_commands else None)
 
     def finish(self) -> None:
-        """End the faults, and wait for a leader. If the walk has had commands, all servers must agree on another one.
+        """Do as `check_applied` does. If the walk has had commands, all servers must then agree on another one.
 
         A Raft gets 7 s for its open Calls and 0.3 s for each entry before the lab's usual limit begins.
         """
@@ -233,20 +252,36 @@ class RaftWalk:
     def _has_commands(self) -> bool:
         return bool(self._commands or self._flow.has_started)
 
+    @property
+    def _patience(self) -> float:
+        """The seconds that a slow design may need for its open Calls, and for the repair of a log."""
+        return min(labrpc.LONG_DELAY_MS / 1000 + ENTRY_TIME * (self._commands + self._flow.accepted), MAX_PATIENCE)
+
+    def _check_recovery(self) -> None:
+        if not self._duties._recovers_within(SHORT_PATIENCE):
+            with self._overdue():
+                self._duties.check_applied(extra_time=self._patience - SHORT_PATIENCE)
+
     def _check_progress(self, servers: Collection[int]) -> None:
-        """Wait for as long as a slow design may need. Then let the check of the lab's tests give the verdict."""
-        patience = min(labrpc.LONG_DELAY_MS / 1000 + ENTRY_TIME * (self._commands + self._flow.accepted), MAX_PATIENCE)
+        """Check the recovery, and then an agreement. For that, the checks of the lab's tests give the verdict."""
+        self._check_recovery()
         if self._makes_progress(servers, SHORT_PATIENCE):
             return
+        with self._overdue():
+            # A slow design may have used up the time in an earlier check.
+            has_time = self._cluster.seconds() + self._patience < LAST_MOMENT
+            if has_time and not self._makes_progress(servers, self._patience):
+                self._check_one_leader()
+                if self._has_commands:
+                    self._one(FIRST_COMMAND - 1, len(servers), True)
+
+    @contextlib.contextmanager
+    def _overdue(self) -> Iterator[None]:
+        """A context for the patient part of a check. After a failure in it, `is_overdue` stays true."""
         self.is_overdue = True
         if not self.is_patient:
             self._cluster.fail("the servers make no progress", "the walk did not wait long", kind="duty", cause="duty")
-        # A slow design may have used up the time in an earlier check.
-        has_time = self._cluster.seconds() + patience < LAST_MOMENT
-        if has_time and not self._makes_progress(servers, patience):
-            self._check_one_leader()
-            if self._has_commands:
-                self._one(FIRST_COMMAND - 1, len(servers), True)
+        yield
         self.is_overdue = False
 
     def _makes_progress(self, servers: Collection[int], seconds: float) -> bool:

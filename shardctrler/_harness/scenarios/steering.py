@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from kvraft._harness.scenarios.steering import ServiceSteering
 from shardctrler._harness.client import FIRST_GID
 from shardctrler._harness.scenarios.all_configs import check_all_configs
@@ -17,7 +19,6 @@ class ControllerSteering(ServiceSteering):
         self.new_client().Join({FIRST_GID: ["first"]})
         return super().one_group()
 
-    def finish_and_check(self, *keys: str) -> None:
-        """Call `finish`, ask for all configurations with a new clerk, and check them against the history."""
-        self.finish()
+    def _read_and_check(self, keys: Sequence[str]) -> None:
+        """Ask for all configurations with a new clerk, and check them against the history."""
         check_all_configs(self.new_client())

@@ -87,6 +87,7 @@ class MovingShard:
         self._requests: list[Message] = []  # between the groups, whether or not they arrive
         self._writers: dict[str, Client] = {}  # by key
         self._writes = 0
+        self.has_lost: Callable[[], bool] = lambda: False  # whether the last `move` with `losing` has met that Call
         self._delays.follow_requests(self._note_request)
 
     def _note_request(self, request: Message) -> None:
@@ -106,9 +107,10 @@ class MovingShard:
         route = self._route(losing)
         self._lose(route)
         since = len(self._requests)
+        self.has_lost = lambda: self._is_called(route, since)
         self._give_to(self.new)
         self._shards.wait_for_configuration(self.old, self.new)
-        self._scenario.happens(lambda: self._is_called(route, since), MAX_ANSWER)  # its caller may be in a Call
+        self._scenario.happens(self.has_lost, MAX_ANSWER)  # its caller may be in a Call
 
     def move_and_hold(self, message: str) -> HeldMessage:
         """End earlier faults, move the shard, and hold this message between the two leaders. Retries are dropped."""

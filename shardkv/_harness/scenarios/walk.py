@@ -1,13 +1,17 @@
-"""`cfg.walk` in part 4B (see kvraft._harness.scenarios.walk). The controller gets no faults."""
+"""`cfg.walk` in part 4B (see kvraft._harness.scenarios.walk). The controller's own servers get no faults."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import itertools
+import threading
+from collections.abc import Container, Sequence
 
+import labrpc
 from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.scenarios.stand_in_raft import EVERY_COMMIT
 from kvraft._harness.scenarios.steering import ServiceSteering
-from kvraft._harness.scenarios.walk import KEYS, Walk
+from kvraft._harness.scenarios.walk import KEYS, SHORT_PATIENCE, Walk
+from labrpc.harness.stacks.threads import Stacks
 from raft._harness.scenarios.delays import Message
 from shardctrler._harness.client import ControllerClient
 from shardkv._harness.groups import ControllerGroup, ShardGroup
@@ -16,6 +20,7 @@ from shardkv.api import key2shard
 __tracebackhide__ = True
 
 TRANSFER_TIME = 1.0  # s that the assignment allows for the moves of one configuration
+POLLING_TIME = 0.3  # s in which each group asks the controller for a new configuration
 SILENCE = 3.0  # s without a Call between the groups, after which no transfer is open. It outlasts a handler's timeout
 
 
@@ -35,15 +40,16 @@ class ShardWalk(Walk):
         super().__init__(cfg, steering, groups)
         if controller._stand_in:  # its followers would execute each Query, which takes a fifth of a walk's CPU time
             controller._stand_in.hidden_commits = EVERY_COMMIT
+        self._controller = controller
         self._mck = mck
         self._joined: set[int] = set()
         self._retired: set[int] = set()  # shut down for good
         self._last_transfer = 0.0  # s since the test began; see `_await_transfers`
 
-    def start(self, clients: int, groups: Sequence[int] = (0, 1, 2)) -> None:
-        """Make some clients, let these groups join, and wait for leaders."""
+    def start(self, clients: int, groups: Sequence[int] | None = None) -> None:
+        """Make some clients, let these groups or else all of them join, and wait for leaders."""
         super().start(clients)
-        self.join(*groups)
+        self.join(*(range(len(self._groups)) if groups is None else groups))
 
     def join(self, *groups: int) -> None:
         """Let these groups join, unless they have joined or are shut down."""
@@ -94,6 +100,49 @@ class ShardWalk(Walk):
         self._let_all_clients_read([key for key in KEYS if owners[key2shard(key)] != self._groups[g].gid])
         self.restart_crashed(g)
         self._delays.stop_holding()
+
+    def check_without_controller(self) -> None:
+        """Call `settle`, cut the groups off from the controller for up to 3 s, and let each client read a key.
+
+        The assignment promises no answer meanwhile. But it forbids holding the lock during a Call, so the check fails
+        if a handler still waits for a lock whose holder calls the controller.
+        """
+        self.settle()
+        callers: set[int] = set()  # the idents of the threads that call the controller
+
+        def may_pass(message: Message) -> bool:
+            is_of_group = message.sender >= self._groups[0]._numbers.start
+            if is_of_group and message.receiver in self._controller.numbers:
+                callers.add(threading.get_ident())
+                return False
+            return self._lets_pass(message)
+
+        self._cfg._note("lose the requests from the groups to the controller", "hold")
+        self._delays.filter_by(may_pass)
+        self._cfg.sleep(POLLING_TIME)
+        for client, key in zip(self.clients.values(), itertools.cycle(KEYS)):
+            self._begin(client, "read", key)
+        if not self._steering.happens(lambda: not self._busy, SHORT_PATIENCE):
+            self._check_locks_of(callers)
+        self._cfg._note("lose no further requests")
+        self._delays.filter_by(self._lets_pass)
+        self._await_answers()
+
+    def _check_locks_of(self, callers: Container[int]) -> None:
+        """Fail if a handler waits for one of these threads. Handlers that all call the controller may share a lock."""
+        threads = threading.enumerate()
+        handlers = {thread.ident for thread in threads if thread.name == labrpc.IDLE_NAME}
+        for thread in Stacks(threads).busy():
+            lock = thread.awaits
+            if thread.ident in handlers and lock and lock.holder in callers and lock.holder not in handlers:
+                self._cfg.fail(
+                    f"server {thread.server} answers no clerk while it calls the controller",
+                    f"its handler waits {thread.place} for {lock.name}, which {lock.holder_name} holds during a Call; "
+                    "the controller cannot be reached",
+                    kind="duty",
+                    cause="duty",
+                    servers=[] if thread.server is None else [thread.server],
+                )
 
     def _await_transfers(self) -> None:
         """End the faults, and wait until the groups have stopped calling each other, or have had their time.

@@ -30,7 +30,9 @@ BURSTS = (1, 1, 2, 3, 4)  # commands
 SNAPSHOT_BURST = 11  # so many commands make the services take a snapshot, at the usual interval
 NEVER = 1000  # an interval between snapshots that no walk reaches
 INTERVALS = (1, 2, 3, 5, 8, NEVER)  # entries between two snapshots
-MAX_COMMANDS = 45  # in bursts. A leader that backs up by one entry at each heartbeat must pass `check_applied`
+MAX_COMMANDS = 45  # in bursts
+ALIKE_COMMANDS = (0, 0, "", 1)
+LAGS = (0, 0, 0, 1, 3, 10)  # entries by which the index of a service's further Snapshot is behind
 FLOW_INTERVALS = (0.05, 0.1, 0.2, 0.4)  # s between two commands
 LONG_LOG = (260, 300)  # entries: more than a batch of 256
 
@@ -40,7 +42,9 @@ LONG_LOG_SHARE = 0.015
 STALL_SHARE = 0.3
 OWN_INTERVALS_SHARE = 0.6  # give each service its own interval between snapshots
 MAJORITY_SHARE = 0.5  # end with a bare majority
-DUTY_SHARE = 0.3  # check that the servers apply without a command; and as many, that a server can lead
+DUTY_SHARE = 0.3  # check that a server can lead
+POLLING_SHARE = 0.3  # have services that also call Snapshot between the moves
+ALIKE_SHARE = 0.15  # have commands that are equal, or false in a condition
 
 LEADER = "cfg.walk.leader()"
 
@@ -99,6 +103,8 @@ class _Drawing:
         self._commands_left = MAX_COMMANDS if walks.has_commands else 0
         self._has_long_log = walks.has_commands and rng.random() < LONG_LOG_SHARE
         self._has_flow = walks.has_commands and not self._has_long_log and rng.random() < FLOW_SHARE
+        self._has_alike_commands = rng.random() < ALIKE_SHARE
+        self._polls = walks.has_snapshots and not self._has_long_log and rng.random() < POLLING_SHARE
 
     def lines(self) -> Iterator[str]:
         rng = self._rng
@@ -112,6 +118,8 @@ class _Drawing:
                 yield from self._mend()
             yield from move()
             yield sleep(rng.expovariate(1 / pace))
+            if self._polls:
+                yield from self._take_snapshots()
         yield from self._ending()
 
     def _beginning(self) -> Iterator[str]:
@@ -166,9 +174,6 @@ class _Drawing:
             if self._walks.has_crashes:
                 yield from self._maybe(step("restart", *rng.sample(majority, rng.choice([1, len(majority)]))))
             yield step("check_majority", *majority)
-        has_few_commands = self._walks.has_commands and not (self._has_flow or self._has_long_log)
-        if has_few_commands and rng.random() < DUTY_SHARE:
-            yield step("check_applied")
         if rng.random() < DUTY_SHARE and not self._has_long_log:
             yield step("check_leader", rng.choice([*self._leaders, *self._all]))
 
@@ -198,9 +203,18 @@ class _Drawing:
     def _submit(self, server: object) -> Iterator[str]:
         is_large = self._walks.has_snapshots and self._rng.random() < 0.4
         commands = SNAPSHOT_BURST + self._rng.randint(-3, 1) if is_large else self._rng.choice(BURSTS)
-        if commands := min(commands, self._commands_left):
-            self._commands_left -= commands
+        commands = min(commands, self._commands_left)
+        self._commands_left -= commands
+        if commands and self._has_alike_commands:
+            yield step("offer", server, *map(literal, self._rng.choices(ALIKE_COMMANDS, k=commands)))
+        elif commands:
             yield step("submit", server, commands)
+
+    def _take_snapshots(self) -> Iterator[str]:
+        """Some servers get one or two calls of Snapshot, whether or not they have applied anything since their last."""
+        for server in self._rng.sample(self._all, self._rng.randint(0, len(self._all))):
+            for behind in self._rng.choices(LAGS, k=self._rng.choice([1, 2])):
+                yield step("take_snapshot", server, *([f"behind={behind}"] if behind else []))
 
     def _mend(self) -> Iterator[str]:
         """End the faults. Held messages may stay for a later move."""

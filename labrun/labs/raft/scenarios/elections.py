@@ -50,6 +50,7 @@ def elects_no_leader_without_a_majority(make_config: Callable[..., Config]) -> N
         )
         scenario.elect_rival(max(pair, key=scenario.leads), [leader, follower])
         scenario.heal()
+        scenario.check_progress()
         cfg.checkOneLeader()
 
 
@@ -95,10 +96,13 @@ def steps_down_for_a_newer_leader(make_config: Callable[..., Config], news: str)
         successor, _ = scenario.wait_for_leader(others)
         if news == "a reply":
             cfg.delays.drop_requests(others, [leader])
+            answers = scenario.watch_replies(others, [leader])
         else:
             cfg.delays.drop_requests([leader], others)
+            answers = scenario.watch_replies([leader], others)
         cfg.connect(leader)
         scenario.happens(lambda: scenario.term(leader) >= scenario.term(successor), 1)
+        scenario.confirm("the news reaches the old leader", answers, 1)
         cfg.delays.stop_holding()
         cfg.sleep(1)
         cfg.checkOneLeader()
@@ -131,6 +135,7 @@ def stays_leader_despite_an_old_heartbeat(make_config: Callable[..., Config]) ->
         scenario.elect(leader)
         cfg.delays.stop_holding()
         cfg.sleep(0.7)  # its followers answer steadily
+        scenario.confirm_leader(leader)
         scenario.deliver([old_leader])
         cfg.GetState(leader)
 
@@ -148,9 +153,11 @@ def votes_once_in_a_term(make_config: Callable[..., Config]) -> None:
         scenario.wait_for_replies([voter], winner, 2)  # its vote, and a heartbeat
         scenario.wait_for_term([rival], scenario.term(winner))
         scenario.wait_until_held([rival], [voter, winner], 2)
+        scenario.confirm_leader(winner)
         scenario.deliver([rival])
         scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
+        scenario.check_progress()
         cfg.checkOneLeader()
 
 

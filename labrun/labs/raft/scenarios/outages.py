@@ -22,6 +22,7 @@ def sends_few_heartbeats_in_an_outage(make_config: Callable[..., Config]) -> Non
         scenario.elect(successor)
         cfg.duties.check_idle_traffic(away, 12)
         scenario.heal()
+        scenario.check_progress()
         cfg.checkOneLeader()
 
 
@@ -38,7 +39,7 @@ def sends_few_entries_in_an_outage(make_config: Callable[..., Config]) -> None:
         scenario.elect(successor)
         cfg.duties.check_idle_traffic(away, 12)
         scenario.heal()
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @WITH_A_SNAPSHOT.scenario("assignment 2A, Limits")
@@ -49,9 +50,10 @@ def sends_few_snapshots_in_an_outage(make_config: Callable[..., Config]) -> None
         cfg.delays.drop_requests([leader, successor], [away])
         cfg.delays.drop_requests([away], [leader, successor])
         scenario.commit([leader, successor], *range(1, 25))
+        scenario.confirm_snapshots(leader, successor)
         if not cfg.duties.check_idle_traffic(away, 21):  # the leader sends its snapshot
             return
         scenario.elect(successor)
         cfg.duties.check_idle_traffic(away, 18)  # the new leader sends heartbeats
         scenario.heal()
-        cfg.duties.check_applied()
+        scenario.check_progress()

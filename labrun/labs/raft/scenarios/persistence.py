@@ -20,7 +20,7 @@ def restores_its_term_and_its_log(make_config: Callable[..., Config]) -> None:
     with make_config(3) as cfg, cfg.scenario as scenario:
         cfg.one("apple", 3, True)
         scenario.restart(0, 1, 2)
-        cfg.one("banana", 3, True)
+        scenario.check_progress("banana")
 
 
 @SAVED_LOG.scenario("assignment 2C, A change that is not saved", about=SAVES_ENTRIES)
@@ -32,7 +32,7 @@ def saves_a_command_in_start(make_config: Callable[..., Config]) -> None:
         scenario.commit([leader], "apple")
         cfg.crash1(follower)
         scenario.restart(leader, other)
-        cfg.one("banana", 2, True)
+        scenario.check_progress("banana")
 
 
 @SAVED_LOG.scenario("Figure 2, Persistent state", about=SAVES_ENTRIES)
@@ -48,9 +48,9 @@ def saves_an_entry_that_replaces_another(make_config: Callable[..., Config]) -> 
         scenario.commit([new_leader], 2)
         cfg.crash1(new_leader)
         scenario.restart(old_leader, other)
-        cfg.one(3, 2, True)
+        scenario.check_progress(3)
         scenario.heal()
-        cfg.one(4, 3, True)
+        scenario.check_progress(4)
 
 
 @SAVED_LOG.scenario("assignment 2C, Saving half of a change")
@@ -72,7 +72,7 @@ def saves_an_append_in_one_step(make_config: Callable[..., Config]) -> None:
 
         cfg.crash1(leader)
         scenario.restart(old_leader, follower)
-        cfg.one(5, 2, True)
+        scenario.check_progress(5)
 
 
 @SAVED_VOTES.scenario("Figure 2, Persistent state", about=TERM_RISES + SAVES_VOTES)
@@ -107,7 +107,7 @@ def remembers_its_vote_after_a_restart(make_config: Callable[..., Config]) -> No
         scenario.deliver([rival])
         scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
-        cfg.one(1, 3, True)
+        scenario.check_progress(1)
 
 
 @SAVED_VOTES.scenario("assignment 2C, A change that is not saved", about=ONE_VOTE + SAVES_VOTES)
@@ -135,7 +135,7 @@ def saves_a_vote_in_a_known_term(make_config: Callable[..., Config]) -> None:
         scenario.wait_until("three candidates ask for a vote", have_asked)
         scenario.deliver([outdated])
         scenario.deliver([first])
-        scenario.happens(lambda: scenario.leads(first), 0.05)
+        scenario.confirm("the second candidate wins", lambda: scenario.leads(first), 0.15)
         scenario.restart(*voters)
         scenario.deliver([second])
         scenario.happens(lambda: scenario.leads(second), 0.05)
@@ -160,7 +160,7 @@ def saves_a_new_term_in_one_step(make_config: Callable[..., Config]) -> None:
         scenario.deliver([rival])
         scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
-        cfg.one(1, 3, True)
+        scenario.check_progress(1)
 
 
 @SAVED_VOTES.scenario("assignment 2C, Saving half of a change", about=ONE_VOTE)
@@ -181,7 +181,7 @@ def saves_its_candidacy_in_one_step(make_config: Callable[..., Config]) -> None:
         scenario.deliver([rival])
         scenario.happens(lambda: scenario.leads(rival), 0.15)
         scenario.heal()
-        cfg.one(1, 3, True)
+        scenario.check_progress(1)
 
 
 @RESTARTS.scenario("paper, section 5.2")
@@ -208,7 +208,7 @@ def makes_progress_with_a_bare_majority(make_config: Callable[..., Config], newe
             scenario.commit([second_leader, follower], 3, 4)
         cfg.crash1(second_leader)
         scenario.restart(first_leader, follower)
-        cfg.one(5, 2, True)
+        scenario.check_progress(5)
 
 
 @OLDER_TERMS.scenario("paper, Figure 8", about=OWN_TERM_COMMITS)
@@ -228,7 +228,7 @@ def commits_no_older_entry_by_counting(make_config: Callable[..., Config]) -> No
         scenario.wait_for_replies([follower], first_leader, 2)
         cfg.crash1(first_leader)
         scenario.restart(second_leader)
-        cfg.one("cherry", 2, True)
+        scenario.check_progress("cherry")
 
 
 @OLDER_TERMS.scenario("paper, Figure 8", about=OWN_TERM_COMMITS)
@@ -251,7 +251,7 @@ def counts_replicas_only_of_its_own_entry(make_config: Callable[..., Config]) ->
         cfg.sleep(0.2)
         cfg.crash1(first_leader)
         scenario.restart(second_leader)
-        cfg.one("date", 2, True)
+        scenario.check_progress("date")
 
 
 @BACKTRACKING.scenario("assignment 2C, Old replies")
@@ -265,8 +265,9 @@ def keeps_its_progress_after_a_late_success(make_config: Callable[..., Config]) 
         scenario.wait_until_held([follower], [leader])
         cfg.delays.stop_holding()
         scenario.commit([leader, follower], 2, 3)
+        scenario.confirm_leader(leader)
         scenario.deliver([follower])
-        cfg.one(4, 2, True)
+        scenario.check_progress(4)
 
 
 @BACKTRACKING.scenario("assignment 2C, Old replies")
@@ -282,8 +283,9 @@ def keeps_its_progress_after_late_refusals(make_config: Callable[..., Config]) -
         scenario.wait_until_held([follower], [leader], 8)
         cfg.delays.stop_holding()
         scenario.commit([leader, follower], 2)
+        scenario.confirm_leader(leader)
         scenario.deliver([follower])
-        cfg.one(3, 3, True)
+        scenario.check_progress(3)
 
 
 @BACKTRACKING.scenario("paper, end of section 5.3")

@@ -54,16 +54,22 @@ def applies_commands_at_each_follower(make_config: Callable[..., Config]) -> Non
             cfg.one(command, 3, False)
 
 
-@REPLICATION.scenario("assignment 2B, Lost messages")
-def repeats_entries_after_lost_replies(make_config: Callable[..., Config]) -> None:
-    """A follower's replies are lost for a while."""
+@REPLICATION.scenario("assignment 2B, Lost messages", cases=[(0,), (40,)])
+def repeats_entries_after_lost_replies(make_config: Callable[..., Config], seconds: int) -> None:
+    """A follower's replies are lost for six requests, and then for {seconds} s with a new entry. Its leader stays."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         leader, follower, other = scenario.wait_for_leader()
+        term = scenario.term(leader)
         scenario.commit([leader, follower, other], 1)
-        cfg.delays.drop_replies([follower], [leader])
+        cfg.delays.drop_replies([follower], [leader])  # it still hears its leader, and so starts no election
         scenario.wait_for_replies([follower], leader, 6)
+        if seconds:
+            scenario.commit([leader, other], 2)
+            cfg.sleep(seconds)
+            scenario.commit([leader, other], 3)
         scenario.heal()
-        cfg.one(2, 3, True)
+        scenario.confirm("the leader stays in office", lambda: cfg.GetState(leader) == (term, True))
+        scenario.check_progress(4)
 
 
 @REPLICATION.scenario("assignment 2B, Waiting for the next command")
@@ -75,13 +81,13 @@ def applies_without_a_further_command(make_config: Callable[..., Config]) -> Non
         scenario.start(leader, "apple")
         scenario.wait_until_received(followers, "apple")
         cfg.delays.stop_holding()
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
         cfg.delays.hold_requests([leader], followers, containing="banana")
         scenario.start(leader, "banana")
         scenario.wait_until_held([leader], followers, 2)
         scenario.heal()
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @REPLICATION.scenario("Figure 2, State of leaders")
@@ -125,7 +131,7 @@ def backs_up_for_a_follower_that_is_behind(make_config: Callable[..., Config]) -
         scenario.elect(successor)
         cfg.delays.drop_requests([follower], [leader, successor])  # so that it cannot win an election
         cfg.connect(follower)
-        cfg.one(4, 3, True)
+        scenario.check_progress(4)
 
 
 @REPAIRS.scenario("Figure 2, AppendEntries, step 3", about=CHECKS_THE_LOG)
@@ -139,7 +145,7 @@ def replaces_conflicting_entries(make_config: Callable[..., Config]) -> None:
         scenario.commit([new_leader, follower], 3)
         cfg.delays.drop_requests([old_leader], others)  # so that it cannot win an election
         cfg.connect(old_leader)
-        cfg.one(4, 3, True)
+        scenario.check_progress(4)
 
 
 @REPAIRS.scenario("assignment 2B, Heartbeats as a special case", about=CHECKS_THE_LOG + FOLLOWS_THE_COMMIT)
@@ -155,7 +161,7 @@ def backs_up_after_a_refused_heartbeat(make_config: Callable[..., Config]) -> No
         scenario.elect(third_leader)
         cfg.delays.drop_requests([first_leader], others)  # so that it cannot win an election
         cfg.connect(first_leader)
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @UP_TO_DATE.scenario("paper, section 5.4.1", about=UP_TO_DATE_LOG)
@@ -170,9 +176,9 @@ def refuses_a_candidate_with_a_shorter_log(make_config: Callable[..., Config]) -
         cfg.disconnect(leader)  # the follower may not know that the entry is committed
         cfg.delays.drop_requests([follower], [candidate])
         cfg.connect(candidate)
-        scenario.wait_for_replies([follower], candidate)
+        scenario.wait_for_replies([follower], candidate, 2)  # it may ignore the first request, out of loyalty
         cfg.delays.stop_holding()
-        cfg.one(3, 2, True)
+        scenario.check_progress(3)
 
 
 @UP_TO_DATE.scenario("paper, section 5.4.1", about=UP_TO_DATE_LOG)
@@ -192,9 +198,41 @@ def refuses_a_longer_but_older_log(make_config: Callable[..., Config]) -> None:
 
         cfg.disconnect(leader)  # the voter may not know that the entry is committed
         cfg.connect(candidate)
-        scenario.wait_for_replies([voter], candidate)
+        scenario.wait_for_replies([voter], candidate, 2)  # it may ignore the first request, out of loyalty
         cfg.delays.stop_holding()
-        cfg.one(5, 2, True)
+        scenario.check_progress(5)
+
+
+@UP_TO_DATE.scenario("Figure 2, State: votedFor", about=UP_TO_DATE_LOG)
+def judges_its_earlier_candidate_anew(make_config: Callable[..., Config]) -> None:
+    """A voter learns later terms without a vote. Then its last candidate asks again, and lacks a committed entry."""
+    with make_config(3) as cfg, cfg.scenario as scenario:
+        everyone = voter, candidate, leader = scenario.wait_for_leader()
+        scenario.commit(everyone, 1)
+        cfg.delays.hold_requests([voter], [candidate])
+        scenario.wait_until_held([voter], [candidate])  # the reply to this heartbeat will bring the last term
+        cfg.delays.drop_requests([voter, leader], everyone)
+        scenario.wait_until("the candidate leads", lambda: scenario.leads(candidate))
+        scenario.wait_for_replies([voter, leader], candidate)
+
+        cfg.delays.stop_holding()
+        cfg.delays.drop_requests([leader], [voter])
+        cfg.delays.drop_requests([voter], [candidate])
+        cfg.delays.drop_requests([voter, candidate], [leader])
+        scenario.wait_until("the third server leads", lambda: scenario.leads(leader))
+        cfg.delays.stop_holding()
+        cfg.delays.drop_requests([voter, leader], [candidate])
+        cfg.delays.drop_requests([candidate], [leader])
+        cfg.delays.hold_requests([candidate], [voter])
+        scenario.commit([leader], 2)
+
+        scenario.wait_for_term([candidate], scenario.term(leader) + 1)
+        scenario.wait_until_held([candidate], [voter])
+        cfg.disconnect(leader)
+        scenario.deliver([voter])
+        scenario.deliver([candidate])
+        cfg.delays.stop_holding()
+        scenario.check_progress(3)
 
 
 @UP_TO_DATE.scenario("Figure 2, Followers")
@@ -251,7 +289,7 @@ def counts_only_the_entries_that_it_sent(make_config: Callable[..., Config], ser
             scenario.deliver([follower])
 
         cfg.disconnect(leader)
-        cfg.one("cherry", servers - 1, True)
+        scenario.check_progress("cherry")
 
 
 @COMMITS.scenario("Figure 2, AppendEntries, step 5", about=FOLLOWS_THE_COMMIT)
@@ -266,10 +304,12 @@ def commits_only_entries_that_match(make_config: Callable[..., Config]) -> None:
         scenario.commit([new_leader, follower], *range(200, 211), "apple")
 
         cfg.delays.drop_requests([new_leader], [old_leader], containing="apple")  # shorter requests arrive
+        answers = scenario.watch_replies([old_leader], others)
         cfg.connect(old_leader)
         scenario.happens(lambda: cfg.nCommitted(2)[0] == 3, 0.5)
+        scenario.confirm("a request reaches the old leader", answers, 1)
         scenario.heal()
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @COMMITS.scenario("assignment 2B, Committing too much")
@@ -288,7 +328,7 @@ def commits_no_wrong_entry_after_a_long_log(make_config: Callable[..., Config]) 
 
         cfg.delays.delay_replies([first_leader], [third_leader], 0.05)  # time to apply after each request
         cfg.connect(first_leader)
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @COMMITS.scenario("paper, Figure 8", about=OWN_TERM_COMMITS)
@@ -313,7 +353,7 @@ def replaces_uncommitted_entries_of_a_majority(make_config: Callable[..., Config
         scenario.wait_until("the second leader steps down", lambda: not scenario.leads(second_leader))
         scenario.elect(second_leader)
         scenario.heal()
-        cfg.one("cherry", 5, True)
+        scenario.check_progress("cherry")
         cfg.walk.submit(first_leader, 1)
 
 
@@ -333,7 +373,7 @@ def keeps_entries_after_a_late_heartbeat(make_config: Callable[..., Config]) -> 
         scenario.deliver([leader])
         cfg.disconnect(leader)
         cfg.connect(other)
-        cfg.one(3, 2, True)
+        scenario.check_progress(3)
 
 
 @LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 3", about=KEEPS_ENTRIES, cases=[("after",), ("before",)])
@@ -354,11 +394,12 @@ def keeps_entries_after_a_late_request(make_config: Callable[..., Config], when:
             scenario.wait_until_received([follower], "banana")
 
         cfg.delays.drop_requests([leader], [follower])
-        scenario.deliver([follower])
+        if when == "before":
+            scenario.deliver([follower])
         scenario.deliver([leader])
         cfg.disconnect(leader)
         cfg.connect(other)
-        cfg.one("cherry", 2, True)
+        scenario.check_progress("cherry")
 
 
 @LATE_MESSAGES.scenario("Figure 2, AppendEntries, step 1", about=REFUSES_OLD_TERMS)
@@ -376,7 +417,7 @@ def refuses_entries_of_an_older_term(make_config: Callable[..., Config]) -> None
         cfg.delays.delay_requests([old_leader], [follower], 0.001)  # they are no longer dropped
         scenario.wait_for_replies([follower], old_leader)
         cfg.delays.stop_holding()
-        cfg.one("cherry", 2, True)
+        scenario.check_progress("cherry")
 
 
 @LATE_MESSAGES.scenario("Figure 2, All Servers")
@@ -412,11 +453,12 @@ def ignores_a_success_of_an_earlier_term(make_config: Callable[..., Config], whe
         scenario.wait_until_received([follower], "banana")
         if when == "after":
             scenario.wait_until_held([slow], [leader])
+            scenario.confirm_leader(leader)
             scenario.deliver([slow])
         scenario.wait_for_replies([follower], leader)
         cfg.disconnect(leader)
         cfg.disconnect(follower)
-        cfg.one(3, 3, True)
+        scenario.check_progress(3)
 
 
 @SLOW_SERVICES.scenario("assignment 2B, Waiting for the next command")
@@ -435,7 +477,7 @@ def applies_entries_committed_during_a_put(make_config: Callable[..., Config]) -
         scenario.wait_until_received(followers, "banana")
         cfg.sleep(0.02)
         cfg.delays.release()
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @SLOW_SERVICES.scenario("assignment 2B, Applying")
@@ -448,4 +490,5 @@ def applies_in_order_after_a_long_pause(make_config: Callable[..., Config]) -> N
         for command in range(140):
             scenario.start(leader, command)
             cfg.sleep(0.005)
-        cfg.duties.check_applied()
+        scenario.confirm("both services pause", lambda: all(map(cfg.delays.holds_service, [leader, follower])))
+        scenario.check_progress()

@@ -82,12 +82,12 @@ def installs_a_snapshot_in_any_state(
 
         if service == "idle":  # the follower must lead with the log that the snapshot has left
             scenario.heal()
-            cfg.duties.check_applied()
+            scenario.check_progress()
             cfg.duties.check_leader(arrival.follower, "apple")
         else:  # a further entry is committed before the service goes on
             scenario.commit([arrival.leader], "apple")
             cfg.sleep(0.2)
             scenario.heal()
-            cfg.duties.check_applied()
+            scenario.check_progress()
         scenario.restart(arrival.follower)
-        cfg.one("banana", 3, True)
+        scenario.check_progress("banana")

@@ -36,19 +36,27 @@ def resumes_from_its_saved_snapshot(make_config: Callable[..., Config]) -> None:
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, *followers = scenario.wait_for_leader()
         scenario.commit([leader, *followers], *range(1, 12))
+        scenario.confirm_snapshots(leader, *followers)
         for command in (12, 13):
             scenario.restart(leader, *followers)
-            cfg.one(command, 3, True)
+            scenario.check_progress(command)
 
 
-@DISCARDING.scenario("assignment 2D, The last discarded entry", about=UP_TO_DATE_LOG + SNAPSHOT_HAS_ITS_TERM)
-def votes_by_the_last_discarded_entry(make_config: Callable[..., Config]) -> None:
-    """A server restarts with only a snapshot, and a candidate lacks the snapshot's last entry."""
+@DISCARDING.scenario(
+    "assignment 2D, The last discarded entry",
+    about=UP_TO_DATE_LOG + SNAPSHOT_HAS_ITS_TERM,
+    cases=[("9",), ("9 9",), ("9 5",)],
+)
+def votes_by_the_last_discarded_entry(make_config: Callable[..., Config], indices: str) -> None:
+    """A server restarts with only a snapshot, whose last entry a candidate lacks. Snapshot has got: {indices}."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, candidate, voter = scenario.wait_for_leader()
         scenario.commit([leader, candidate, voter], *range(1, 9))
         cfg.crash1(candidate)
         scenario.commit([leader, voter], 9)
+        scenario.confirm_snapshots(voter)
+        for index in indices.split()[1:]:
+            scenario.take_snapshot(voter, int(index))
         term = scenario.term(leader)
         cfg.crash1(leader)
         cfg.crash1(voter)
@@ -57,9 +65,9 @@ def votes_by_the_last_discarded_entry(make_config: Callable[..., Config]) -> Non
 
         cfg.delays.drop_requests([voter], [candidate])
         scenario.restart(voter)
-        scenario.wait_for_replies([voter], candidate)
+        scenario.wait_for_replies([voter], candidate, 2)  # it may ignore the first request after its start
         cfg.delays.stop_holding()
-        cfg.one(10, 2, True)
+        scenario.check_progress(10)
 
 
 @DISCARDING.scenario("paper, section 7")
@@ -69,11 +77,12 @@ def leads_followers_that_have_snapshots(make_config: Callable[..., Config]) -> N
         leader, follower, other = scenario.wait_for_leader()
         cfg.delays.snapshot_at([leader], [])
         scenario.commit([leader, follower, other], *range(1, 13))
+        scenario.confirm_snapshots(follower, other)
         scenario.restart(leader)
         scenario.elect(leader)
         scenario.wait_for_replies([follower, other], leader, 2)
         scenario.elect(follower)
-        cfg.one(13, 3, True)
+        scenario.check_progress(13)
 
 
 @DISCARDING.scenario("assignment 2D, Old requests")
@@ -86,9 +95,10 @@ def accepts_entries_that_it_has_discarded(make_config: Callable[..., Config]) ->
         scenario.commit([leader, follower, other], 1)
         cfg.delays.drop_replies([follower], [leader])
         scenario.commit([leader, follower], 2, 3, 4)
+        scenario.confirm_snapshots(follower)
         cfg.crash1(other)
         cfg.delays.stop_holding()
-        cfg.one(5, 2, True)
+        scenario.check_progress(5)
 
 
 @DISCARDING.scenario("assignment 2D, Old requests", about=CHECKS_THE_LOG + SAVES_ENTRIES)
@@ -100,6 +110,7 @@ def stores_the_entries_that_follow_discarded_ones(make_config: Callable[..., Con
         scenario.commit([leader, follower, other], 1)
         cfg.delays.drop_replies([follower], [leader])
         scenario.commit([leader, follower, other], 2, 3)
+        scenario.confirm_snapshots(follower)
         cfg.crash1(other)
         scenario.start(leader, "apple")
         scenario.wait_until_received([follower], "apple")
@@ -111,7 +122,7 @@ def stores_the_entries_that_follow_discarded_ones(make_config: Callable[..., Con
         scenario.deliver([follower])
         cfg.disconnect(leader)
         scenario.restart(other)
-        cfg.one("banana", 2, True)
+        scenario.check_progress("banana")
 
 
 @DISCARDING.scenario("assignment 2D, Old requests")
@@ -126,8 +137,9 @@ def ignores_a_late_discarded_entry(make_config: Callable[..., Config]) -> None:
             scenario.wait_until_held([leader], [follower])
             cfg.delays.stop_holding()
             scenario.commit([leader, follower, other], *range(100, 111))
+            scenario.confirm_snapshots(follower)
             scenario.deliver([leader])
-        cfg.one(2, 3, True)
+        scenario.check_progress(2)
 
 
 @DISCARDING.scenario("assignment 2D, Indices again")
@@ -146,8 +158,10 @@ def survives_replies_about_discarded_entries(make_config: Callable[..., Config])
         scenario.wait_until_received([follower], "apple")
         cfg.delays.stop_holding()
         scenario.commit([leader, follower], *range(2, 12))
+        scenario.confirm_snapshots(leader)
+        scenario.confirm_leader(leader)
         scenario.deliver([follower])
-        cfg.one(12, 3, True)
+        scenario.check_progress(12)
 
 
 @DISCARDING.scenario("assignment 2D, Indices again")
@@ -165,9 +179,11 @@ def survives_a_conflict_in_discarded_entries(make_config: Callable[..., Config])
         cfg.connect(follower)
         scenario.wait_until_held([follower], [leader])
         scenario.commit([leader, old_leader], *range(2, 22))
+        scenario.confirm_snapshots(leader)
+        scenario.confirm_leader(leader)
         cfg.delays.stop_holding()
         scenario.deliver([follower])
-        cfg.one(22, 3, True)
+        scenario.check_progress(22)
 
 
 @INSTALLING.scenario("paper, Figure 13")
@@ -178,7 +194,8 @@ def sends_a_snapshot_to_a_lagging_follower(make_config: Callable[..., Config]) -
         cfg.disconnect(follower)
         scenario.commit([leader, other], *range(1, 13))
         cfg.connect(follower)
-        cfg.one(13, 3, True)
+        scenario.check_progress(13)
+        scenario.confirm_installed(follower)
 
 
 @INSTALLING.scenario("Figure 13, step 5")
@@ -191,12 +208,15 @@ def passes_on_an_installed_snapshot(make_config: Callable[..., Config]) -> None:
         scenario.commit([leader, follower, other], *range(1, 10))
         scenario.restart(heir)
         scenario.wait_until_applied([heir], 9)
+        scenario.confirm_installed(heir)
         for command in (10, 11):
             scenario.restart(heir)
-            cfg.one(command, 4, True)
+            scenario.check_progress(command)
         scenario.elect(heir)
         scenario.restart(last)
-        cfg.one(12, 5, True)
+        scenario.check_progress(12)
+        scenario.confirm_installed(last)
+        scenario.confirm_leader(heir)
 
 
 @INSTALLING.scenario("Figure 13, step 6", about=KEEPS_ENTRIES)
@@ -215,11 +235,12 @@ def keeps_the_entries_after_a_snapshot(make_config: Callable[..., Config]) -> No
         cfg.delays.drop_requests([leader], [follower], "AppendEntries")
         scenario.deliver([other])  # the leader commits nine entries, and makes its snapshot
         scenario.wait_for_replies([follower], leader)
+        scenario.confirm_snapshots(leader)
         scenario.deliver([follower])
         scenario.wait_until_applied([leader], 10)
         cfg.crash1(leader)
         cfg.delays.stop_holding()
-        cfg.one("cherry", 2, True)
+        scenario.check_progress("cherry")
 
 
 @INSTALLING.scenario("Figure 2, State: commitIndex", about=APPLIES_ONCE)
@@ -248,9 +269,9 @@ def never_lowers_its_commit_index(make_config: Callable[..., Config]) -> None:
         scenario.wait_until_applied([follower], 11)
         cfg.delays.drop_requests([leader], [follower])
         cfg.delays.release([leader], "AppendEntries")
-        scenario.deliver([leader])
+        scenario.deliver([leader])  # the snapshot
         scenario.heal()
-        cfg.one(13, 3, True)
+        scenario.check_progress(13)
 
 
 @INSTALLING.scenario("paper, section 7")
@@ -264,6 +285,7 @@ def follows_a_leader_that_repeats_a_snapshot(make_config: Callable[..., Config])
         cfg.delays.drop_replies([follower], [leader], containing="apple")
         scenario.restart(follower)
         scenario.wait_until_received([follower], "apple")
+        scenario.confirm_installed(follower)
         cfg.sleep(2)
 
 
@@ -280,10 +302,11 @@ def counts_only_the_snapshot_that_it_sent(make_config: Callable[..., Config]) ->
         scenario.wait_until_held([follower], [leader])
         cfg.delays.drop_requests([leader], [follower])
         scenario.commit([leader, other], *range(11, 21))
+        scenario.confirm_installed(follower)
         scenario.deliver([follower])
         cfg.delays.stop_holding()
         cfg.disconnect(other)
-        cfg.one(21, 2, True)
+        scenario.check_progress(21)
 
 
 @INSTALLING.scenario(
@@ -302,9 +325,13 @@ def repairs_a_conflict_next_to_a_snapshot(make_config: Callable[..., Config], ow
         scenario.start(first_leader, 100, 101, 102)
         second_leader, third_leader = scenario.wait_for_leader(followers)
         scenario.commit([second_leader, third_leader], 200, 201)
+        if own:
+            scenario.confirm_snapshots(first_leader)
+        if others:
+            scenario.confirm_snapshots(*followers)
         scenario.elect(third_leader)
         cfg.connect(first_leader)
-        cfg.one(300, 3, True)
+        scenario.check_progress(300)
 
 
 @INSTALLING.scenario("assignment 2D, Losing the snapshot")
@@ -318,12 +345,13 @@ def saves_state_and_snapshot_in_one_step(make_config: Callable[..., Config]) -> 
         scenario.wait_until("the follower's service has entry 9", lambda: cfg.delays.has_held)
         scenario.crash_after_save(follower)  # its service goes on after 0.8 s
         scenario.restart(follower)
-        cfg.one(10, 2, True)
+        scenario.check_progress(10)
 
         scenario.restart(other)
         scenario.crash_after_save(other)
         scenario.restart(other)
-        cfg.one(11, 3, True)
+        scenario.check_progress(11)
+        scenario.confirm_snapshots(follower, other)
 
 
 @INSTALLING.scenario("assignment 2D, Limits")
@@ -337,8 +365,9 @@ def lets_a_slow_service_catch_up(make_config: Callable[..., Config]) -> None:
             scenario.start(leader, *range(first, first + 20))
             cfg.sleep(0.02)
         cfg.sleep(0.5)
+        scenario.confirm("the services are behind", lambda: cfg.maxIndex < 100)
         cfg.delays.slow_services([])
-        cfg.duties.check_applied()
+        scenario.check_progress()
 
 
 @OLD_TERMS.scenario("Figure 2, All Servers")
@@ -348,6 +377,7 @@ def steps_down_when_a_snapshot_is_refused(make_config: Callable[..., Config]) ->
         leader, follower, other = scenario.wait_for_leader()
         cfg.crash1(follower)
         scenario.commit([leader, other], "apple", *range(2, 10))
+        scenario.confirm_snapshots(leader)
         cfg.sleep(0.2)  # the requests with entries have failed
         cfg.delays.hold_requests([leader], [follower], containing="apple")
         scenario.restart(follower)
@@ -369,8 +399,10 @@ def stays_leader_despite_an_old_snapshot(make_config: Callable[..., Config]) -> 
         cfg.delays.stop_holding()
         scenario.elect(other)
         scenario.wait_until_applied([leader], 10)
+        scenario.confirm_installed(leader)
         scenario.elect(leader)
         cfg.sleep(0.7)  # its followers answer steadily
+        scenario.confirm_leader(leader)
         scenario.deliver([old_leader])
         cfg.GetState(leader)
 
@@ -382,6 +414,7 @@ def ignores_an_old_reply_to_its_snapshot(make_config: Callable[..., Config]) -> 
         leader, follower, other = scenario.wait_for_leader()
         cfg.crash1(follower)
         scenario.commit([leader, other], "apple", *range(2, 11))
+        scenario.confirm_snapshots(leader)
         cfg.sleep(0.2)  # the requests with entries have failed
         cfg.delays.drop_requests([leader, other], [follower])
         cfg.delays.hold_requests([leader], [follower], containing="apple")
@@ -398,7 +431,7 @@ def ignores_an_old_reply_to_its_snapshot(make_config: Callable[..., Config]) -> 
         scenario.elect(leader)
         scenario.deliver([follower])
         scenario.heal()
-        cfg.one(11, 3, True)
+        scenario.check_progress(11)
 
 
 @OLD_TERMS.scenario("Figure 2, Followers")
@@ -408,6 +441,7 @@ def times_out_despite_old_snapshots(make_config: Callable[..., Config]) -> None:
         leader, other, candidate = scenario.wait_for_leader()
         cfg.disconnect(candidate)
         scenario.commit([leader, other], *range(1, 11))
+        scenario.confirm_snapshots(leader)
         for _ in range(5):  # these elections show how long its timeouts are
             scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
         cfg.delays.drop_requests([candidate], [leader, other])

@@ -27,7 +27,7 @@ def checks_its_role_again_after_a_stall(make_config: Callable[..., Config], line
         scenario.wait_for_replies([leader], new_leader, 2)
         cfg.delays.stop_holding()
         cfg.stalls.stop()
-        cfg.one("banana", 3, True)
+        scenario.check_progress("banana")
 
 
 @OF_LEADERS.scenario("paper, section 5.6", cases=EACH_HELD_LINE)
@@ -59,7 +59,7 @@ def checks_its_term_again_after_a_stall(make_config: Callable[..., Config], line
         scenario.wait_for_replies([follower], leader)
         cfg.disconnect(leader)
         cfg.disconnect(follower)
-        cfg.one(3, 3, True)
+        scenario.check_progress(3)
 
 
 @OF_FOLLOWERS.scenario("assignment 2D, Snapshots that overtake entries", cases=EACH_HELD_LINE)
@@ -75,9 +75,9 @@ def handles_a_snapshot_during_a_stall(make_config: Callable[..., Config], line: 
         cfg.sleep(0.2)
         cfg.stalls.stop()
         scenario.heal()
-        cfg.duties.check_applied()
+        scenario.check_progress()
         scenario.restart(arrival.follower)
-        cfg.one("banana", 3, True)
+        scenario.check_progress("banana")
 
 
 @OF_FOLLOWERS.scenario("assignment 2D, Snapshots that overtake entries", cases=EACH_HELD_LINE)
@@ -93,6 +93,6 @@ def handles_entries_during_a_stall(make_config: Callable[..., Config], line: str
         cfg.sleep(0.2)
         cfg.stalls.stop()
         scenario.heal()
-        cfg.duties.check_applied()
+        scenario.check_progress()
         scenario.restart(arrival.follower)
-        cfg.one("banana", 3, True)
+        scenario.check_progress("banana")

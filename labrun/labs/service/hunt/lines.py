@@ -11,9 +11,16 @@ from labrun.hunt.walks import call, literal, step
 SERVERS = 3  # in each group
 
 
-def config_line(maxraftstate: int) -> str:
+def config_line(maxraftstate: int, groups: int | None = None) -> str:
+    """Return the line that makes the servers. Only part 4B has a number of groups."""
     limit = f"maxraftstate={maxraftstate}, " if maxraftstate >= 0 else ""
-    return f"make_config({SERVERS}, {limit}controls_raft=True)"
+    size = f"groups={groups}, " if groups else ""
+    return f"make_config({SERVERS}, {size}{limit}controls_raft=True)"
+
+
+def groups_in(config: str) -> int | None:
+    """Return the number of groups that a `config_line` names."""
+    return arguments_of(config)[1].get("groups")
 
 
 def start_line(clients: int, groups: Sequence[int] | None = None) -> str:

@@ -25,6 +25,7 @@ from labrun.labs.service.hunt.lines import (
     arguments_of,
     config_line,
     disturbance,
+    groups_in,
     operation_line,
     start_line,
     with_client,
@@ -44,6 +45,8 @@ CLIENTS = (2, 2, 4, 4, 4, 8, 8, 16)
 EQUAL_SHARE = 0.1  # of the walks write only two values, one of which is empty
 ODD_SHARE = 0.2  # of the walks add one of ODD_ENDINGS to some values
 ODD_ENDINGS = ('"x" * 2000', r'" =,;:|/\\\t\n\u00e9"')  # as expressions
+ODD_KEY = "a =,;:|/\\\t\n\u00e9"  # a further key in half of these walks
+READS_AROUND = 3  # after an election, and as many after the next write
 HIDDEN_COMMITS = (1, 2, 3)  # the entries of one transfer
 MAX_LONG_FAULT = 1.5  # s, which outlasts the timeouts of most handlers
 LONG_SHARE = 0.2  # of the faults
@@ -81,14 +84,16 @@ class WalkSteps:
         self._fault_count = rng.choice(FAULTS)
         self._clients = rng.choice(CLIENTS)
         self._values = (f"({number})" for number in itertools.count(1))
-        self._keys = rng.choice([KEYS, KEYS, KEYS[:1]])
+        self._keys: Sequence[str] = rng.choice([KEYS, KEYS, KEYS[:1]])
         self._overlaps_faults = rng.random() < 0.5
         self._style_of_values = rng.random()
+        if EQUAL_SHARE <= self._style_of_values < EQUAL_SHARE + ODD_SHARE / 2:
+            self._keys = (*self._keys, ODD_KEY)
         self._end_of_faults = 0.0  # s
         self._timeline: list[tuple[float, str]] = []
 
     def lines(self) -> Iterator[str]:
-        yield from (config_line(self._rng.choice(self._limits)), self._start())
+        yield from (self._config(), self._start())
         if self._commit_time:
             yield step("set_commit_time", self._commit_time)
         if self._rng.random() < STALL_SHARE:  # usually only one line stalls, so that the service still makes progress
@@ -137,6 +142,9 @@ class WalkSteps:
     def _forcing_snapshot(cls) -> Iterator[str]:
         """Write a value that is too long for the log of any correct service."""
         yield operation_line(cls.first_client, "Append", literal(KEYS[0]), f'"x" * {8 * CALM_LIMIT}')
+
+    def _config(self) -> str:
+        return config_line(self._rng.choice(self._limits))
 
     def _start(self) -> str:
         return start_line(self._clients)
@@ -196,6 +204,7 @@ class WalkSteps:
             self._elect,
             self._cut_off_leader,
             self._cut_off_leader,
+            self._read_around_election,
             self._cut_off,
             self._pause,
             self._delay_applying,
@@ -249,6 +258,22 @@ class WalkSteps:
             self._add(max(0.0, time - rng.expovariate(1 / self._pace)), step("pause_commits", g))
             self._add(time + duration * rng.uniform(0.5, 1), step("resume", g))
         self._cut_off_server(time, duration, g, f"cfg.walk.leader({g})", afterwards=f"cfg.walk.former_leader({g})")
+
+    def _read_around_election(self, time: float) -> None:
+        """Cut off a leader. Clerks read when it has a successor, and just after that one has confirmed a write."""
+        rng, g = self._rng, self._group(time)
+        key, duration = literal(rng.choice(self._keys)), self._duration()
+        leader, writer = f"cfg.walk.leader({g})", self.first_client
+
+        def reads() -> Iterator[str]:
+            for _ in range(rng.randint(0, READS_AROUND)):
+                yield from (operation_line(self._client(), "read", key), sleep(rng.choice([0, 0.002, 0.02])))
+
+        self._add(time, step("wait_until_idle", writer))
+        self._add(time, disturbance("requests", "cfg.walk.clerks[:1]", f"[{leader}]", "", MAX_LONG_FAULT, None))
+        self._add(time, step("cut_off", leader), operation_line(writer, "write", key, literal(next(self._values))))
+        self._add(time, *reads(), step("wait_until_idle", writer), *reads())
+        self._add(time + duration, step("reconnect", g))
 
     def _cut_off_server(self, time: float, duration: float, g: int, server: str, afterwards: str = "") -> None:
         """Half of the servers that return lead soon. `afterwards` names the server then, if `server` does not."""
@@ -381,8 +406,8 @@ class ServiceWalks(Walks):
     def simpler(self, lines: Lines) -> Iterator[Lines]:
         """Yield the walk without snapshots, and without the clients that it does not use."""
         config, start, *others = lines
-        if config != config_line(-1):
-            yield config_line(-1), start, *others
+        if config != (without_snapshots := config_line(-1, groups_in(config))):
+            yield without_snapshots, start, *others
         first = self.steps_class.first_client
         last = max((operation.client for operation in map(OperationLine.of, others) if operation), default=first)
         (clients,), named = arguments_of(start)

@@ -23,7 +23,7 @@ def answers_a_write_and_a_read(make_config: Callable[..., Config]) -> None:
         client = scenario.new_client()
         client.overwrite("a", "apple")
         client.write("a", "banana")
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @OPERATIONS.scenario("paper, section 8")
@@ -36,30 +36,35 @@ def leaves_a_leader_that_is_cut_off(make_config: Callable[..., Config]) -> None:
         reader.read("a")
         leader, *followers = scenario.wait_for_leader(group)
         scenario.cut_off(leader)
-        scenario.begin(writer.write, "a", "banana")
-        scenario.begin(reader.read, "a")
+        scenario.aim_at(leader, writer.write, "a", "banana")
+        scenario.aim_at(leader, reader.read, "a")
+        cfg.delays.stop_holding()
+        scenario.deliver()
         scenario.wait_for_leader(followers)
         cfg.check_answers()
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @OPERATIONS.scenario("paper, section 8")
 def reads_no_old_data(make_config: Callable[..., Config]) -> None:
-    """A read reaches a leader that is cut off, and another one a leader that has just restarted."""
+    """Reads reach cut-off leaders just after their successors' first writes, and then a leader that has restarted."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         group = scenario.one_group()
-        old_leader, _, _ = scenario.wait_for_leader(group)
-        reader, writer = scenario.new_client(), scenario.new_client(avoiding=old_leader)
-        reader.write("a", "apple")
-        scenario.cut_off(old_leader)
-        writer.write("a", "banana")
-        scenario.aim_at(old_leader, reader.read, "a")
-        scenario.deliver()
-        scenario.happens(lambda: scenario.has_returned(reader), 1)
-        scenario.finish()
+        reader = scenario.new_client()
+        for number in range(12):  # a lease that is too long shows only after an early election
+            old_leader, _, _ = scenario.wait_for_leader(group)
+            writer = scenario.new_client(avoiding=old_leader)
+            reader.read("a")
+            cfg.sleep(cfg.rng.uniform(0.1, 0.3))
+            scenario.cut_off(old_leader)
+            writer.write("a", f"({number})")
+            scenario.aim_at(old_leader, reader.read, "a")
+            scenario.deliver()
+            scenario.happens(lambda: scenario.has_returned(reader), 0.05 if number else 1)
+            scenario.finish()
         scenario.restart(*group)
         reader.read("a")
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @OPERATIONS.scenario("paper, section 2")
@@ -73,7 +78,7 @@ def answers_with_a_bare_majority(make_config: Callable[..., Config]) -> None:
         scenario.separate([first_leader], others)
         scenario.aim_at(first_leader, writer.write, "a", "banana")
         scenario.deliver(scenario.numbers_of(writer))
-        scenario.happens(lambda: scenario.has_saved([first_leader], "banana"), 1)
+        scenario.confirm("the old leader logs the write", lambda: scenario.has_saved([first_leader], "banana"), 1)
         scenario.crash(first_leader)
         second_leader, _ = scenario.wait_for_leader(others)
 
@@ -83,7 +88,7 @@ def answers_with_a_bare_majority(make_config: Callable[..., Config]) -> None:
         cfg.delays.lose()
         scenario.begin(reader.read, "a")
         cfg.check_answers()
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @REPETITIONS.scenario("paper, section 8")
@@ -96,7 +101,7 @@ def executes_once_after_a_lost_reply(make_config: Callable[..., Config]) -> None
         writer.write("a", "apple")
         scenario.lose_reply(leader, writer.write, "a", "banana")
         scenario.lose_reply(leader, reader.read, "a")
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @REPETITIONS.scenario("paper, section 8")
@@ -113,7 +118,7 @@ def executes_once_across_leaders(make_config: Callable[..., Config]) -> None:
             others[number % len(others)].overwrite("b", str(number))
         scenario.crash(leader)
         scenario.wait_for_leader(followers)
-        scenario.finish_and_check("a", "b")
+        scenario.finish_and_check()
 
 
 @REPETITIONS.scenario("paper, section 8")
@@ -128,8 +133,8 @@ def executes_once_what_is_logged_twice(make_config: Callable[..., Config]) -> No
         cfg.delays.drop_replies(group, group, "AppendEntries")  # the next leader may log an entry of its own
         scenario.crash(leader)
         scenario.wait_for_leader(followers)
-        cfg.sleep(0.5)  # the clerk repeats its operation
-        scenario.finish_and_check("a")
+        scenario.confirm("the log has the operation twice", lambda: scenario.has_saved(followers, "apple", times=2), 2)
+        scenario.finish_and_check()
 
 
 @REPETITIONS.scenario("paper, section 8")
@@ -140,19 +145,23 @@ def ignores_a_late_request_or_reply(make_config: Callable[..., Config]) -> None:
         client, other = scenario.new_client(), scenario.new_client()
         scenario.aim_at(leader, client.write, "a", "apple")
         cfg.delays.stop_holding()
-        if scenario.happens(lambda: scenario.has_returned(client), 3):
-            scenario.lose_reply(leader, client.write, "a", "banana")
+        scenario.confirm("the clerk gives up on its Call", lambda: scenario.has_returned(client), 3)
+        if not scenario.has_returned(client):  # no message can be later than this clerk's next operation
+            scenario.finish_and_check()
+            return
+        scenario.lose_reply(leader, client.write, "a", "banana")
         scenario.deliver(scenario.numbers_of(client))
         other.read("a")
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
         scenario.lose_reply(leader, client.read, "a")  # the reply is held, and arrives at `deliver`
         cfg.delays.stop_holding()
-        if scenario.happens(lambda: scenario.has_returned(client), 3):
+        scenario.confirm("the clerk gives up on its read", lambda: scenario.has_returned(client), 3)
+        if scenario.has_returned(client):
             other.write("a", "cherry")
             scenario.aim_at(leader, client.read, "a")
         scenario.deliver([leader])
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @DEPOSED_LEADERS.scenario("assignment 3A, Traps")
@@ -178,6 +187,7 @@ def confirms_no_replaced_operation(make_config: Callable[..., Config]) -> None:
         for writer in writers[1:]:  # more than the new leader has entries
             scenario.aim_at(old_leader, writer.write, "a", f"({writer.number})")
         scenario.deliver(scenario.numbers_of(reader, *writers))
+        scenario.confirm("the old leader logs the write", lambda: scenario.has_saved([old_leader], "banana"), 0.1)
         cfg.delays.stop_holding()
         cfg.delays.drop_requests(scenario.numbers_of(rival, reader, *writers), others)
         cfg.delays.drop_replies([old_leader, *others], [new_leader], containing="cherry")  # it stays uncommitted
@@ -187,7 +197,7 @@ def confirms_no_replaced_operation(make_config: Callable[..., Config]) -> None:
         cfg.delays.stop_holding()
         for _ in writers:
             other.read("b")
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @DEPOSED_LEADERS.scenario("assignment 3A, Traps")
@@ -213,5 +223,6 @@ def tells_similar_operations_apart(make_config: Callable[..., Config]) -> None:
                 scenario.aim_at(deposed, filler.write, "z", "cherry")
                 scenario.deliver(scenario.numbers_of(filler))
             scenario.send_in_order(deposed, waiting)
+            scenario.confirm_leader(deposed)
             scenario.deliver([successor])
-            scenario.finish_and_check(*(operation.key for operation in waiting))
+            scenario.finish_and_check()

@@ -22,6 +22,7 @@ def trims_a_log_of_any_operation(make_config: Callable[..., Config]) -> None:
         cfg.delays.drop_replies(group, scenario.numbers_of(client))
         scenario.begin(client.write, key, "cherry" * 20)
         scenario.fill_log(group)
+        scenario.confirm_snapshots(scenario.wait_for_leader(group)[0])
         scenario.finish_and_check(key)
 
 
@@ -39,8 +40,9 @@ def takes_a_snapshot_at_the_right_index(make_config: Callable[..., Config]) -> N
             scenario.deliver(scenario.numbers_of(*clients.values()))
             scenario.finish()
             scenario.wait_for_replies(followers, leader, 2)
+            scenario.confirm_snapshots(leader)
             scenario.restart(*group)
-            scenario.finish_and_check(*clients)
+            scenario.finish_and_check()
 
 
 @RESTORING.scenario("assignment 3B, Traps")
@@ -57,7 +59,7 @@ def executes_once_across_a_restart(make_config: Callable[..., Config]) -> None:
             other.overwrite("b", "x" * 50)
         scenario.wait_for_snapshots(group, "banana")
         scenario.restart(*group)
-        scenario.finish_and_check("a")
+        scenario.finish_and_check()
 
 
 @RESTORING.scenario("assignment 3B, Traps")
@@ -71,6 +73,7 @@ def executes_once_across_an_installation(make_config: Callable[..., Config]) -> 
         scenario.wait_for_replies([latecomer], leader, 2)
         cfg.delays.drop_requests([leader], [latecomer], containing="banana")
         scenario.lose_reply(leader, writer.write, "a", "banana")
+        other.read("a")  # or else the history would allow the write to take effect only at its repetition
         for _ in range(8):
             other.overwrite("b", "x" * 200)
         scenario.wait_for_snapshots([leader], "banana")
@@ -78,10 +81,11 @@ def executes_once_across_an_installation(make_config: Callable[..., Config]) -> 
         cfg.delays.stop_holding()
         cfg.delays.hold_requests(scenario.numbers_of(writer), group)
         scenario.wait_for_snapshots([latecomer], "banana")
+        scenario.confirm_installed(latecomer)
         other.write("a", "cherry")
         scenario.wait_until_received([latecomer], "cherry")
         scenario.elect(latecomer)
-        scenario.finish_and_check("a")
+        scenario.finish_and_check(at=latecomer)
 
 
 @RESTORING.scenario("assignment 3B, Traps")
@@ -100,9 +104,11 @@ def confirms_no_write_that_a_snapshot_skips(make_config: Callable[..., Config]) 
         scenario.wait_until_held(others, [old_leader])
         scenario.aim_at(old_leader, writer.write, "a", "banana")
         scenario.deliver(scenario.numbers_of(writer))
+        scenario.confirm("the old leader logs the write", lambda: scenario.has_saved([old_leader], "banana"), 0.1)
         cfg.delays.stop_holding()
         scenario.deliver(others)
-        scenario.finish_and_check("a")
+        scenario.confirm_installed(old_leader)
+        scenario.finish_and_check(at=old_leader)
 
 
 @RESTORING.scenario("assignment 3B, Traps")
@@ -128,6 +134,8 @@ def answers_repetitions_from_a_snapshot(make_config: Callable[..., Config]) -> N
         scenario.hold_entries(successor, deposed)
         for clerk in clerks:
             scenario.wait_until_held([clerk], [deposed])
+        scenario.confirm_leader(deposed)
         scenario.deliver(clerks)
         scenario.deliver([successor])
-        scenario.finish_and_check("a")
+        scenario.confirm_installed(deposed)
+        scenario.finish_and_check(at=deposed)

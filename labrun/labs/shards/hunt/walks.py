@@ -1,8 +1,8 @@
 """The steps of walks (labrun.labs.service.walks) over a controller, and over a sharded service.
 
-In part 4B, the two shards with the keys move among all three groups, and groups join and leave. Most faults hit a group
-while it hands over or receives a shard. Some walks hold a message of one move until a later move of the same shard, and
-some shut down a group that has handed over its shards, and go on without it.
+In part 4B, the two shards with the keys move among two to five groups, and groups join and leave. Most faults hit a
+group while it hands over or receives a shard. Some walks hold a message of one move until a later move of the same
+shard, and some shut down a group that has handed over its shards, and go on without it.
 """
 
 from __future__ import annotations
@@ -15,13 +15,13 @@ from typing import NamedTuple
 from kvraft._harness.scenarios.walk import KEYS
 from labrun.hunt.activity import Activity
 from labrun.hunt.walks import literal, sleep, step
-from labrun.labs.service.hunt.lines import SERVERS, disturbance, operation_line, start_line
+from labrun.labs.service.hunt.lines import SERVERS, config_line, disturbance, groups_in, operation_line, start_line
 from labrun.labs.service.hunt.walks import FAULTS, HIDDEN_COMMITS, MESSAGES, OUTAGE, Fault, WalkSteps
 from shardctrler.api import NShards
 from shardkv.api import key2shard
-from shardkv.config import GIDS
+from shardkv.config import FIRST_GID, GROUPS
 
-GROUPS = range(3)
+GROUP_COUNTS = (2, 2, 2, 3, 3, 3, 4, 5)  # each further group polls the controller, which takes time
 MOVING_KEYS = KEYS[1:]  # one of each shard
 CHANGES = (5, 8, 11)  # of the configuration, in a walk of part 4B
 GAPS = (0.08, 0.25, 0.5)  # s between two changes, on average. Most services ask for a new one every 0.1 s
@@ -29,6 +29,7 @@ LATE_SHARE = 0.25  # of the walks delay messages until a later move
 LATE_GAP = 0.4  # s between their changes
 LATE_TRANSFERS = 2  # in such a walk. More would disturb each other
 RETIRING_SHARE = 0.2  # of the walks shut a group down
+CONTROLLER_LOSS_SHARE = 0.2  # of the walks cut all groups off from the controller at some time
 UNATTENDED_SHARE = 0.1  # of the walks have a transfer and a change of leaders without clients
 INVOLVED_SHARE = 0.7  # of the faults begin around a change, and as many hit one of its groups
 TRANSFER_TIME = 0.15  # s after a change in which most services move its shards
@@ -45,16 +46,19 @@ class ControllerSteps(WalkSteps):
         super().__init__(rng, activity, limits)
         self._gids = range(1, 1 + rng.choice([3, 6, 2 * NShards]))
 
-    def _name_in(self, gid: int) -> str:
-        """Return the name of a server. In half of the walks, a group always joins with the same one."""
-        return f"server-{gid}" if self._style_of_values < 0.5 else next(self._values)
+    def _names_in(self, gid: int) -> list[str]:
+        """Return the names of a group's servers. In half of the walks they change, and have no order."""
+        if self._style_of_values < 0.5:
+            return [f"server-{gid}"]
+        names = [next(self._values) for _ in range(self._rng.choice([1, 1, 3]))]
+        return self._rng.sample(names, len(names))
 
     def _operation(self) -> str:
         rng = self._rng
         method = rng.choice(["Join", "Leave", "Move", "Query"])
         gids = rng.sample(self._gids, rng.choice([1, 1, 2]))
         if method == "Join":
-            arguments = ["{" + ", ".join(f"{gid}: {literal([self._name_in(gid)])}" for gid in gids) + "}"]
+            arguments = ["{" + ", ".join(f"{gid}: {literal(self._names_in(gid))}" for gid in gids) + "}"]
         elif method == "Leave":
             arguments = [literal(gids)]
         elif method == "Move":
@@ -89,9 +93,12 @@ class ShardSteps(WalkSteps):
 
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
         super().__init__(rng, activity, limits)
-        self._owners = {key: rng.choice(GROUPS) for key in MOVING_KEYS}  # unless a Join or Leave has moved the shard
+        self._groups = range(rng.choice(GROUP_COUNTS))
+        self._owners = {
+            key: rng.choice(self._groups) for key in MOVING_KEYS
+        }  # unless a Join or Leave has moved the shard
         self._changes: list[ShardChange] = []
-        self._running = list(GROUPS)  # at the latest change
+        self._running = list(self._groups)  # at the latest change
         self._gap, self._change_count = rng.choice(GAPS), rng.choice(CHANGES)
         self._delays_transfers = rng.random() < LATE_SHARE
         if self._delays_transfers:  # the groups must keep up with the changes
@@ -101,13 +108,14 @@ class ShardSteps(WalkSteps):
     @classmethod
     def explain_numbers(cls, lines: Sequence[str]) -> list[str]:
         """A walk never steers the controller's servers, so a group and a server never have the same number."""
+        last = (groups_in(lines[0]) or GROUPS) - 1
         comment = [
             "The first number in begin(...) is a client. Other steps take groups",
-            "(0 to 2) or servers (3 to 11). The report and the picture use gids:",
+            f"(0 to {last}) or servers (3 to {_servers_of(last)[-1]}). The report and the picture use gids:",
         ]
-        for g, gid in enumerate(GIDS):
+        for g in range(last + 1):
             servers = _servers_of(g)
-            comment.append(f"  group {g} is gid {gid}, with servers {servers[0]} to {servers[-1]}")
+            comment.append(f"  group {g} is gid {FIRST_GID + g}, with servers {servers[0]} to {servers[-1]}")
         shards = [f"{literal(key)} in {key2shard(key)}" for key in KEYS]
         comment.append(f"The shards of the keys: {', '.join(shards)}.")
         return comment
@@ -119,8 +127,13 @@ class ShardSteps(WalkSteps):
             yield step("write_each_key")
         yield from cls._calm_faults_of(1, range(2 * SERVERS, 3 * SERVERS))
 
+    def _config(self) -> str:
+        return config_line(self._rng.choice(self._limits), len(self._groups))
+
     def _start(self) -> str:
-        return start_line(self._clients, sorted(self._rng.sample(GROUPS, self._rng.randint(1, len(GROUPS)))))
+        return start_line(
+            self._clients, sorted(self._rng.sample(self._groups, self._rng.randint(1, len(self._groups))))
+        )
 
     def _add_faults(self) -> None:
         for key, g in self._owners.items():
@@ -130,7 +143,7 @@ class ShardSteps(WalkSteps):
         retiring, unattended = self._some_change(RETIRING_SHARE), self._some_change(UNATTENDED_SHARE)
         for number in range(1, self._change_count + 1):
             time = self._gap * (number + self._rng.uniform(-0.2, 0.2))
-            if number == retiring:
+            if number == retiring and len(self._running) > 2:  # the shard must still be able to move
                 self._retire_owner(time, self._rng.choice(keys))
             elif number == unattended:
                 self._move_unattended(time, self._rng.choice(keys))
@@ -141,6 +154,8 @@ class ShardSteps(WalkSteps):
         if self._delays_transfers:
             for _ in range(LATE_TRANSFERS):
                 self._delay_transfer()
+        elif self._rng.random() < CONTROLLER_LOSS_SHARE:
+            self._add(self._rng.uniform(0, self._length), step("check_without_controller"))
         super()._add_faults()
 
     def _some_change(self, share: float) -> int | None:
@@ -202,7 +217,7 @@ class ShardSteps(WalkSteps):
         return self._rng.choice(self._activity.kinds_of_messages(between_groups=True) or [""])
 
     def _join_or_leave(self, time: float) -> None:
-        groups = self._rng.sample(GROUPS, self._rng.choice([1, 1, 2]))
+        groups = self._rng.sample(self._groups, self._rng.choice([1, 1, 2]))
         self._add(time, step(self._rng.choice(["join", "leave"]), *sorted(groups)))
 
     def _kinds_of_faults(self) -> list[Fault]:
@@ -218,7 +233,7 @@ class ShardSteps(WalkSteps):
         earlier = [change for change in self._changes if change.time < time + NOTICE]
         if earlier and self._rng.random() < INVOLVED_SHARE:
             return self._rng.sample([earlier[-1].old, earlier[-1].new], 2)
-        return self._rng.sample(GROUPS, 2)
+        return self._rng.sample(self._groups, 2)
 
     def _group(self, time: float) -> int:
         return self._involved(time)[0]

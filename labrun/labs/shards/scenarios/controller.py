@@ -22,7 +22,7 @@ def gives_shards_to_groups_that_join(make_config: Callable[..., Config]) -> None
 def balances_shards_alike_at_each_server(make_config: Callable[..., Config]) -> None:
     """Up to twelve groups join and leave in a mixed order, and a clerk queries all configurations at each server."""
     with make_config(3) as cfg, cfg.scenario as scenario:
-        leader, *followers = scenario.wait_for_leader()
+        _, *followers = scenario.wait_for_leader()
         client = cfg.makeClient(cfg.All())
         for gids in ([7], [8, 9], [3], [20], [1], [15, 2, 30], [4, 5, 6]):
             client.Join({gid: [f"server-{gid}"] for gid in gids})
@@ -35,10 +35,7 @@ def balances_shards_alike_at_each_server(make_config: Callable[..., Config]) -> 
         client.Join({3: ["server-3"]})
         cfg.check_all_configs(client)
         for follower in followers:
-            scenario.wait_for_replies([follower], leader, 2)
-            scenario.elect(follower)
-            cfg.check_all_configs(client)
-            leader = follower
+            scenario.finish_and_check(at=follower)
 
 
 @CONFIGURATIONS.scenario("paper, section 8")

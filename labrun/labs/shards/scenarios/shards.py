@@ -39,7 +39,9 @@ def exchanges_shards_without_a_deadlock(make_config: Callable[..., Config]) -> N
         cfg.sleep(1)  # each group gets as far as it can without a reply
         cfg.delays.hold_requests([leader], [other_leader])
         cfg.delays.hold_requests([other_leader], [leader])
-        scenario.happens(lambda: cfg.delays.count_held(one, other) and cfg.delays.count_held(other, one), 1)
+        scenario.confirm(
+            "both leaders call", lambda: cfg.delays.count_held(one, other) and cfg.delays.count_held(other, one), 1
+        )
         cfg.delays.stop_holding()
         cfg.delays.release()
         scenario.finish_and_check(*keys)
@@ -60,8 +62,7 @@ def logs_the_arrival_of_a_shard(make_config: Callable[..., Config]) -> None:
         client.Append(key, "cherry")
         scenario.restart(latecomer)
         scenario.wait_for_replies([latecomer], leader, 3)
-        scenario.elect(latecomer)
-        scenario.finish_and_check(key)
+        scenario.finish_and_check(at=latecomer)
         scenario.restart(*old, *new)
         scenario.finish_and_check(key)
 
@@ -277,6 +278,7 @@ def finishes_a_transfer_after_a_restart(make_config: Callable[..., Config]) -> N
         scenario.separate(old, new)
         scenario.leave(old)
         scenario.wait_for_configuration(old, new)
+        scenario.confirm_snapshots(*old, *new)
         scenario.restart(*old, *new)
         scenario.finish_and_check(key)
         cfg.join(0)
@@ -302,6 +304,7 @@ def finishes_a_transfer_from_a_snapshot(make_config: Callable[..., Config]) -> N
         scenario.restart(*latecomers)
         for server in latecomers:
             scenario.elect(server)
+            scenario.confirm_installed(server)
         shard.finish_and_check()
 
 
@@ -319,6 +322,7 @@ def finishes_a_transfer_without_clerks(make_config: Callable[..., Config]) -> No
         scenario.happens(scenario.has_returned, 0.5)
         scenario.finish_and_check(key)
         cfg.sleep(0.25)  # the groups may still confirm the transfer
+        scenario.confirm_snapshots(*new)
         scenario.restart(*new)
         scenario.move(key, old)
         scenario.finish_and_check(key)
@@ -374,4 +378,4 @@ def trims_a_log_of_any_change(make_config: Callable[..., Config]) -> None:
             has_arrived = scenario.has_saved(shards.new, "pear")
             if has_arrived and not scenario.happens(lambda: scenario.has_snapshots(shards.new, "pear"), 2):
                 scenario.fill_log(shards.new)
-        scenario.finish_and_check(*shards.keys)
+        scenario.finish_and_check()

@@ -104,7 +104,8 @@ def confirms_no_replaced_transfer(make_config: Callable[..., Config], message: s
         writers = [scenario.new_client(avoiding=deposed) for _ in range(3)]
         for writer in writers:
             scenario.begin(writer.Put, key, "banana")
-        scenario.happens(lambda: scenario.has_returned(*writers), 1)  # not if the group serves no key during a move
+        # A group may serve no key during a move.
+        scenario.confirm("the new leader executes other writes", lambda: scenario.has_returned(*writers), 1)
 
         scenario.deliver(scenario.numbers_of(filler))
         held.release()
@@ -138,7 +139,8 @@ def handles_a_retry_during_a_restart(make_config: Callable[..., Config], message
         held = shard.move_and_hold(message)
         group = held.receivers
         scenario.begin(scenario.new_client().Put, shard.other_key_of(group), "pear" * 800)
-        scenario.happens(lambda: scenario.has_snapshots(group, "pear"), 1)  # not if it serves no key during a move
+        # A group may serve no key during a move.
+        scenario.confirm("the receiver takes a snapshot", lambda: scenario.has_snapshots(group, "pear"), 1)
 
         cfg.delays.stop_holding()
         cfg.delays.drop_requests(group, held.senders)  # the other group does not learn that the message has arrived
@@ -169,6 +171,7 @@ def repeats_a_message_that_is_lost_for_long(make_config: Callable[..., Config], 
         shards.write()
         shards.move(losing=message)
         cfg.sleep(2)
+        scenario.confirm(f"the {message} is lost", shards.has_lost)
         shards.move()
         cfg.sleep(5)
         cfg.check_sizes()  # only the retries have filled the logs

@@ -1,0 +1,34 @@
+"""How far the servers of a group have got through the log, for the checks of hunts."""
+
+from raft.api import ApplyMsg
+
+
+class Progress:
+    """The messages that the services of one group have received. An instance is a server and its incarnation."""
+
+    def __init__(self) -> None:
+        self._delivered: dict[tuple[int, int], int] = {}  # by instance: the last index that its service has received
+        self._installing: set[tuple[int, int]] = set()  # the instances whose services have received a snapshot
+        self._snapshots: dict[int, int] = {}  # by a snapshot's hash: the last index for which a service has made it
+
+    def see_snapshot(self, index: object, snapshot: object) -> None:
+        if isinstance(index, int) and isinstance(snapshot, bytes):
+            self._snapshots[hash(snapshot)] = max(index, self._snapshots.get(hash(snapshot), 0))
+
+    def see_delivery(self, instance: tuple[int, int], message: ApplyMsg) -> None:
+        if message.SnapshotValid:
+            self._installing.add(instance)
+        index = message.SnapshotIndex if message.SnapshotValid else message.CommandIndex
+        if (message.SnapshotValid or message.CommandValid) and isinstance(index, int):
+            self._delivered[instance] = max(index, self._delivered.get(instance, 0))
+
+    def delivered(self, instance: tuple[int, int]) -> int:
+        """Return the last index that an instance's service has received on applyCh, or 0."""
+        return self._delivered.get(instance, 0)
+
+    def has_installed(self, instance: tuple[int, int]) -> bool:
+        return instance in self._installing
+
+    def covers(self, snapshot: bytes, index: int) -> bool:
+        """Return whether a saved snapshot may include an index. That is possible if no service has made these bytes."""
+        return bool(snapshot) and self._snapshots.get(hash(snapshot), index) >= index
