@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -17,6 +18,7 @@ from labrun.session.hunts.checklist import ChecklistLine, State, count_states, l
 # On several cores, a later item may fail a moment before a simpler one. So a mistake waits for the items before it.
 MAX_WAIT = 1.0  # s
 MAX_WAIT_FOR_HARM = 3.0  # s, for a rule that a test has broken. A scenario before it is likely to show the harm
+ROUNDING = 5  # s, of the time that is left
 
 
 @dataclass
@@ -72,11 +74,15 @@ class LiveView:
                 )
 
     def progress(self) -> str:
-        """Say what is running."""
+        """Say what is running, and how long the rest will take."""
         needed, running = self.runner.needed, self.runner.running
         ended = sum(item.state is not None for item in needed)
         subject = " ".join(running[0].row) if running else "..."
-        return f"{ended} of {len(needed)}, {subject}" if ended < len(needed) else f"further trials, {subject}"
+        if ended == len(needed):
+            return f"further trials, {subject}"
+        seconds = None if self.runner.seconds else self.runner.time_left()  # `--check 600` goes on for its whole time
+        rest = f"; about {ROUNDING * math.ceil(seconds / ROUNDING)} s left" if seconds else ""
+        return f"{ended} of {len(needed)}, {subject}{rest}"
 
     # --- the checklist ---
 

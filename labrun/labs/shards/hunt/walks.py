@@ -41,6 +41,7 @@ class ControllerSteps(WalkSteps):
     """Draws a walk of part 4A. The run leaves out the operations that are invalid at their time."""
 
     operations = 150
+    draws_invalid_operations = True
 
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
         super().__init__(rng, activity, limits)
