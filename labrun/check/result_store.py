@@ -29,7 +29,7 @@ from labrun.record import without_numbers
 from labrun.report.tally import FAILURES, Verdict
 from labrun.solution import pinned_files
 
-FORMAT = 6
+FORMAT = 7
 """Raise this number if a stored result, scenario or seed would mean something else. A run ignores other formats."""
 
 MAX_VERSIONS = 50  # of the code whose retired problems are kept, and the number of contexts whose files are

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from labrun.check.checks import HUNT, ISOLATED, RACE, TESTS
 from labrun.check.queue import Item
 
-MIN_WALKS = 5  # for an estimate. A worker's first walk also learns the solution's activity, so it takes longer
+MIN_WALKS = 10  # for an estimate. A worker's first walk also learns the solution's activity, so it takes longer
 SLOWDOWNS = {RACE.name: 3, ISOLATED.name: 3}  # how many times as long a test takes as in plain virtual time, roughly
 
 

@@ -148,6 +148,9 @@ class Services:
     @contextlib.contextmanager
     def postponing_snapshots(self) -> Iterator[None]:
         """Let no service call Snapshot within a block. At its end, each one makes the last call that was due."""
+        if self._postponed is not None:  # an outer block will make the calls
+            yield
+            return
         postponed = self._postponed = {}
         try:
             yield

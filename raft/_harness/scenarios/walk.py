@@ -258,7 +258,9 @@ class RaftWalk:
         return min(labrpc.LONG_DELAY_MS / 1000 + ENTRY_TIME * (self._commands + self._flow.accepted), MAX_PATIENCE)
 
     def _check_recovery(self) -> None:
-        if not self._duties._recovers_within(SHORT_PATIENCE):
+        with self._services.postponing_snapshots():  # also between the two waits
+            if self._duties._recovers_within(SHORT_PATIENCE):
+                return
             with self._overdue():
                 self._duties.check_applied(extra_time=self._patience - SHORT_PATIENCE)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections.abc import Container, Sequence
+from collections.abc import Mapping, Sequence
 
 import labrpc
 from kvraft._harness.clerk_config import ClerkConfig
@@ -108,12 +108,12 @@ class ShardWalk(Walk):
         if a handler still waits for a lock whose holder calls the controller.
         """
         self.settle()
-        callers: set[int] = set()  # the idents of the threads that call the controller
+        callers: dict[int, int] = {}  # the server of each thread that calls the controller, by the thread's ident
 
         def may_pass(message: Message) -> bool:
             is_of_group = message.sender >= self._groups[0]._numbers.start
             if is_of_group and message.receiver in self._controller.numbers:
-                callers.add(threading.get_ident())
+                callers[threading.get_ident()] = message.sender
                 return False
             return self._lets_pass(message)
 
@@ -128,21 +128,21 @@ class ShardWalk(Walk):
         self._delays.filter_by(self._lets_pass)
         self._await_answers()
 
-    def _check_locks_of(self, callers: Container[int]) -> None:
+    def _check_locks_of(self, callers: Mapping[int, int]) -> None:
         """Fail if a handler waits for one of these threads. Handlers that all call the controller may share a lock."""
         threads = threading.enumerate()
         handlers = {thread.ident for thread in threads if thread.name == labrpc.IDLE_NAME}
         for thread in Stacks(threads).busy():
             lock = thread.awaits
-            if thread.ident in handlers and lock and lock.holder in callers and lock.holder not in handlers:
-                self._cfg.fail(
-                    f"server {thread.server} answers no clerk while it calls the controller",
-                    f"its handler waits {thread.place} for {lock.name}, which {lock.holder_name} holds during a Call; "
-                    "the controller cannot be reached",
-                    kind="duty",
-                    cause="duty",
-                    servers=[] if thread.server is None else [thread.server],
+            if thread.ident not in handlers or lock is None or lock.holder is None:
+                continue
+            if lock.holder in callers and lock.holder not in handlers:
+                server = callers[lock.holder]
+                facts = (
+                    f"a handler waits {thread.place} for {lock.name}, which {lock.holder_name} holds during that Call"
                 )
+                message = f"server {server} answers no clerk while it calls the controller"
+                self._cfg.fail(message, facts, kind="duty", cause="duty", servers=[server])
 
     def _await_transfers(self) -> None:
         """End the faults, and wait until the groups have stopped calling each other, or have had their time.

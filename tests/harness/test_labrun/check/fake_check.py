@@ -127,7 +127,9 @@ class Machine:
         running = runner.Runner(plan, self.results, self.start, self.interruptions, seconds)
         if used:
             running.take_file_use = used.take
-        view = live_view.LiveView(running, lambda line: self.output.append((self.now, line.text)), 80, 20, max_mistakes)
+        view = self.view = live_view.LiveView(
+            running, lambda line: self.output.append((self.now, line.text)), 80, 20, max_mistakes
+        )
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(runner, "time", self)
             patch.setattr(live_view, "time", self)

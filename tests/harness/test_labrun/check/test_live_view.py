@@ -1,5 +1,6 @@
 """Tests of when --check prints its checklist and its mistakes. Jobs and the clock are imitated."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -83,3 +84,17 @@ def test_mistake_keeps_its_number_when_a_later_trial_explains_it_better():
     assert "1. 2A, failure in TestY2A" in text
     assert "1. 2C, failure in a hunt, with more evidence" in text
     assert "\n1.  2C  failure  my.py:5" in text
+
+
+def test_progress_shows_the_time_that_is_left_once_walks_have_run():
+    estimates = {}
+
+    def note(machine):
+        if found := re.search(r"about (\d+) s left", machine.view.progress()):
+            estimates[machine.now] = int(found[1])
+
+    machine = Machine(parts=[replace(PARTS[0], walks=200)], meanwhile=note)
+    machine.check()
+    assert 2 < min(estimates) < machine.now / 4
+    for now, seconds in estimates.items():
+        assert seconds == pytest.approx(machine.now - now, rel=0.3, abs=10)

@@ -16,12 +16,12 @@ from functools import partial
 from pathlib import Path
 
 from ..mutation.hunting import Hunted, hunt
-from . import FOLDER, Mistake, mistakes_in, options_for
+from . import FOLDER, Mistake, mistakes_in
 
 
 def hunt_for(mistake: Mistake, options: argparse.Namespace) -> Hunted:
     with tempfile.TemporaryDirectory() as folder:
-        words = [*options_for(mistake.write(Path(folder))), f"--hunt={options.hunt}", f"--seed={options.seed}"]
+        words = [*mistake.options_for(mistake.write(Path(folder))), f"--hunt={options.hunt}", f"--seed={options.seed}"]
         return hunt(words, options.python, explains=options.screens is not None)
 
 

@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from labrun import HOME
-from labrun.hunt.execute import Outcome
+from labrun.hunt.execute import Outcome, execute
 from labrun.hunt.printing import as_test
 from labrun.hunt.scenario import Scenario
+from labrun.labs.service.hunt.lines import groups_in
 from support.paths import SOLUTIONS
 from support.virtual_trials import run_or_raise
 from test_labrun.labs.service.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
+from tools.traps import services
 from tools.traps.finding import target_for
 
 AT_GROUP_0 = 'cfg.walk.move("a", 0)', 'cfg.walk.begin(1, "Append", "a", "x")', "cfg.walk.settle()"
@@ -140,3 +144,37 @@ def test_comment_of_a_printed_walk_agrees_with_the_trial():
     assert result.journal.groups[range(9, 12)] == "group 102"
     assert any("Move(8, 102)" in line for line in result.trial.events)
     assert max(map(len, test.splitlines())) <= 80
+
+
+QUERY = "config = self.controller.Query(num)"
+WITHOUT_CONTROLLER = *AT_GROUP_0, "cfg.walk.check_without_controller()"
+
+
+@pytest.mark.parametrize(
+    ("edits", "message"),
+    [
+        ({QUERY: f"with self.mu:\n                    {QUERY}"}, "answers no clerk while it calls the controller"),
+        ({}, ""),
+        # The assignment allows a handler to ask the controller, and promises no answer without it.
+        (
+            {
+                "def Do(self, args: Op, reply: Reply):": "def Do(self, args: Op, reply: Reply):\n        MakeCtrlerClerk(self.ctrlers).Query(-1)"
+            },
+            "",
+        ),
+    ],
+    ids=["lock held", "lock free", "handler asks"],
+)
+def test_group_without_its_controller_fails_only_for_a_held_lock(edits, message, tmp_path):
+    edits = edits | {"self.controller = ": "self.ctrlers = ctrlers\n        self.controller = "}
+    outcome = run_walk(target_for("4B", services.write("4B", {}, edits, None, tmp_path)), *WITHOUT_CONTROLLER)
+    assert re.sub(r"^server \d+ ", "", outcome.message) == message
+
+
+def test_walks_have_two_to_five_groups_and_a_printed_one_explains_them():
+    target = target_for("4B", PLAIN_SHARDS)
+    walks = {groups_in(walk.lines[0]): walk for walk in map(target.walk, range(40))}
+    assert walks.keys() == {2, 3, 4, 5}
+    outcome = execute(target, walks[5], 1)
+    assert outcome.message == ""
+    assert "group 4 is gid 104, with servers 15 to 17" in as_test(target, outcome)
