@@ -40,7 +40,7 @@ def as_test(target: Target, outcome: Outcome) -> str:
     if scenario.name:  # a written scenario; a walk has no name
         body = _body_of(target.plan.written[scenario.name], scenario)
     else:
-        body = [f"    # {line}" for line in target.plan.walks.explain_numbers(scenario.lines)]
+        body = [f"    # {line}" for line in target.plan.walks.explain_numbers([scenario.lines[0], *outcome.lines])]
         body.append(textwrap.indent(target.body_to_repeat(outcome).code, "    "))
     return "\n".join([*head, *body, ""])
 

@@ -64,7 +64,7 @@ class Services:
         self._fail = fail
         self._note = note
         self._observer = observer
-        self._postponed: dict[int, Callable[[], None]] | None = None  # by server; see `postponing_snapshots`
+        self._postponed: dict[int, Callable[[], None] | None] = {}  # by server; see `postponing_snapshots`
         self._mu = threading.Lock()  # guards everything else
         self._current = [ServiceState({}) for _ in range(n)]  # of each server's newest instance
         self._has_shown_logs = False  # the first two that differ
@@ -146,23 +146,21 @@ class Services:
         cast(SnapshotRaft, rf).Snapshot(index, snapshot)
 
     @contextlib.contextmanager
-    def postponing_snapshots(self) -> Iterator[None]:
-        """Let no service call Snapshot within a block. At its end, each one makes the last call that was due."""
-        if self._postponed is not None:  # an outer block will make the calls
-            yield
-            return
-        postponed = self._postponed = {}
+    def postponing_snapshots(self, servers: Collection[int]) -> Iterator[None]:
+        """Keep some services from calling Snapshot in a block. At its end, each makes the last call that was due."""
+        postponed = self._postponed = dict.fromkeys(servers)
         try:
             yield
         finally:
-            self._postponed = None
+            self._postponed = {}
         for call in list(postponed.values()):
-            call()
+            if call:
+                call()
 
     def _postpones(self, i: int, rf: Raft, call: Callable[[], None]) -> bool:
         """A killed Raft may never return from Snapshot, so its call must stay in its own service's thread."""
         postponed = self._postponed
-        if postponed is None or is_killed(rf):
+        if i not in postponed or is_killed(rf):
             return False
         postponed[i] = call
         return True

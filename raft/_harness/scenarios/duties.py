@@ -1,6 +1,6 @@
 """Checks that servers still do their duties after faults, as `cfg.duties`. Hunts use them; the lab's tests do not.
 
-    cfg.duties.check_applied()        # the servers recover without a further command, election or snapshot
+    cfg.duties.check_applied()        # the servers recover without a further command or a forced election
     cfg.duties.check_leader(2)        # server 2 starts an election, wins it, and sends heartbeats
     cfg.duties.check_leader(2, 7)     # it also commits the command 7
     cfg.duties.check_timeouts()       # each follower and candidate starts an election if it hears nothing
@@ -37,6 +37,8 @@ LAST_MOMENT = TIME_LIMIT - 25  # s since the test began. The test needs the rest
 MAX_WASTED_ELECTIONS = 5  # a correct voter may ignore the first few, because it has lately heard its leader
 POLL = 0.05  # s
 
+CATCHING_UP = "the servers catch up without a further command"
+
 
 class Due(NamedTuple):
     """A step that a server owes. Its time counts for as long as all fields stay the same."""
@@ -65,25 +67,28 @@ class Duties:
         self._services = services
         self._one = one
 
-    def check_applied(self, extra_time: float = 0.0) -> None:
+    def check_applied(self) -> None:
         """The connected servers must hear from a leader, and apply its entries, although nothing prompts them.
 
-        Meanwhile no command arrives, and the services take no snapshots. The check covers the entries that the leader
-        has applied, or has accepted in its term. Each step may take `extra_time` seconds longer than usual.
+        Meanwhile no command arrives, and the leader's service takes no snapshot. The check covers the entries that the
+        leader has applied, or has accepted in its term.
         """
         with self._left_alone() as looks:
-            self._watch("the servers catch up without a further command", looks, extra_time)
+            self._watch(CATCHING_UP, looks)
 
-    def _recovers_within(self, seconds: float) -> bool:
-        """Return whether the servers pass `check_applied` within some seconds. This gives no verdict."""
+    def _check_applied_patiently(
+        self, usual_time: float, extra_time: float, overdue: Callable[[], contextlib.AbstractContextManager[None]]
+    ) -> None:
+        """Wait for `usual_time`. Only then begin `check_applied`, within `overdue()` and with extra time for a step."""
         cluster = self._cluster
-        deadline = cluster.seconds() + seconds
-        with self._left_alone() as looks, cluster._checks.step("wait until the servers catch up by themselves"):
-            for _ in looks:
-                if cluster.seconds() > deadline:
-                    return False
-                cluster.sleep(POLL)
-        return True
+        deadline = cluster.seconds() + usual_time
+        with self._left_alone() as looks:
+            with cluster._checks.step(f"wait until {CATCHING_UP}"):
+                while (due := next(looks, None)) and cluster.seconds() < deadline:
+                    cluster.sleep(POLL)
+            if due:
+                with overdue():
+                    self._watch(CATCHING_UP, looks, extra_time)
 
     def check_leader(self, server: int, command: Any = None) -> None:
         """Let only this server win an election. It must win, send heartbeats, and commit `command` if there is one."""
@@ -169,14 +174,18 @@ class Duties:
 
     @contextlib.contextmanager
     def _left_alone(self) -> Iterator[Looks]:
-        """Only watch the servers, because a command, an election or a snapshot can heal a stuck one."""
+        """Only watch the servers, because a command, an election or a snapshot can heal a stuck one.
+
+        Only a leader's snapshot can do so. A follower's service still takes snapshots, which finds deadlocks.
+        """
+        leaders = [i for i, (_, leads) in self._states().items() if leads]
         links: set[tuple[int, int]] = set()
 
         def note(sender: int, receiver: int) -> bool:
             links.add((sender, receiver))
             return True
 
-        with self._services.postponing_snapshots(), _intercepting(self._group, note):
+        with self._services.postponing_snapshots(leaders), _intercepting(self._group, note):
             yield self._recovering(links)
 
     def _recovering(self, links: Collection[tuple[int, int]]) -> Looks:

@@ -258,11 +258,7 @@ class RaftWalk:
         return min(labrpc.LONG_DELAY_MS / 1000 + ENTRY_TIME * (self._commands + self._flow.accepted), MAX_PATIENCE)
 
     def _check_recovery(self) -> None:
-        with self._services.postponing_snapshots():  # also between the two waits
-            if self._duties._recovers_within(SHORT_PATIENCE):
-                return
-            with self._overdue():
-                self._duties.check_applied(extra_time=self._patience - SHORT_PATIENCE)
+        self._duties._check_applied_patiently(SHORT_PATIENCE, self._patience - SHORT_PATIENCE, self._overdue)
 
     def _check_progress(self, servers: Collection[int]) -> None:
         """Check the recovery, and then an agreement. For that, the checks of the lab's tests give the verdict."""

@@ -1,5 +1,6 @@
 """The limits of the liveness checks in raft._harness.scenarios.duties, with scripted Rafts and a clock that counts seconds."""
 
+import contextlib
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -59,8 +60,32 @@ def cluster(monkeypatch):
 # --- applying ---
 
 
+@pytest.fixture
+def beating(cluster):
+    """A cluster in which each server has reached its peers as soon as a check begins."""
+    left_alone = cluster.duties._left_alone
+
+    @contextlib.contextmanager
+    def with_heartbeats():
+        with left_alone() as looks:
+            for server in range(3):
+                cluster.send_heartbeats(server)
+            yield looks
+
+    cluster.duties._left_alone = with_heartbeats
+
+
+def test_each_connected_server_must_hear_from_the_leader(cluster):
+    cluster.set_state(0, 1, True)
+    cluster.clock.at(ALWAYS, cluster.passes, 0, 1)
+    with raises("server 0 leads, but sends no heartbeats: it says that it leads term 1, and server 2 got no request"):
+        cluster.duties.check_applied()
+    cluster.cfg.disconnect(2)
+    cluster.duties.check_applied()
+
+
 @pytest.mark.parametrize("applied", [0, 2])
-def test_nothing_is_due_if_all_servers_have_the_leaders_commands(cluster, applied):
+def test_nothing_is_due_if_all_servers_have_the_leaders_commands(cluster, beating, applied):
     cluster.set_state(1, 1, True)
     for index in range(1, applied + 1):
         cluster.apply(index, 0, 1, 2)
@@ -69,7 +94,7 @@ def test_nothing_is_due_if_all_servers_have_the_leaders_commands(cluster, applie
 
 
 @pytest.mark.parametrize(("second", "is_slow"), [(10, False), (11, True), (21, True)])
-def test_follower_that_needs_more_than_ten_seconds_gets_a_warning(cluster, second, is_slow):
+def test_follower_that_needs_more_than_ten_seconds_gets_a_warning(cluster, beating, second, is_slow):
     cluster.set_state(0, 1, True)
     cluster.apply(1, 0, 1)
     cluster.clock.at(second, cluster.apply, 1, 2)
@@ -79,7 +104,7 @@ def test_follower_that_needs_more_than_ten_seconds_gets_a_warning(cluster, secon
     assert any("warning: slow in a liveness check" in line for line in cluster.lines) == is_slow
 
 
-def test_follower_fails_after_twenty_seconds(cluster):
+def test_follower_fails_after_twenty_seconds(cluster, beating):
     cluster.set_state(0, 1, True)
     cluster.apply(1, 0, 1, 2)
     cluster.apply(2, 0, 1)
@@ -88,7 +113,7 @@ def test_follower_fails_after_twenty_seconds(cluster):
     assert (cluster.clock.now, failure.value.cause) == (21, "duty")
 
 
-def test_each_step_has_its_own_time_and_its_own_warning(cluster):
+def test_each_step_has_its_own_time_and_its_own_warning(cluster, beating):
     cluster.set_state(0, 1, True)
     for index, second in ((1, 20), (2, 25)):
         cluster.apply(index, 0, 1)
@@ -98,7 +123,7 @@ def test_each_step_has_its_own_time_and_its_own_warning(cluster):
     assert "from 0.00 s to 20.00 s" in cluster.duties.warnings["slow duty"]
 
 
-def test_leader_must_commit_a_command_that_it_has_accepted_in_its_term(cluster):
+def test_leader_must_commit_a_command_that_it_has_accepted_in_its_term(cluster, beating):
     cluster.apply(1, 0, 1, 2)
     cluster.accept(0, index=2, term=3)
     cluster.rafts[0].Start("command")
@@ -109,7 +134,7 @@ def test_leader_must_commit_a_command_that_it_has_accepted_in_its_term(cluster):
         cluster.duties.check_applied()
 
 
-def test_applied_commands_are_due_beyond_the_last_accepted_one(cluster):
+def test_applied_commands_are_due_beyond_the_last_accepted_one(cluster, beating):
     cluster.set_state(0, 1, True)
     cluster.accept(0, index=1, term=1)
     cluster.rafts[0].Start("command")
@@ -119,7 +144,7 @@ def test_applied_commands_are_due_beyond_the_last_accepted_one(cluster):
         cluster.duties.check_applied()
 
 
-def test_deposed_leader_makes_nothing_due(cluster):
+def test_deposed_leader_makes_nothing_due(cluster, beating):
     cluster.set_state(2, 1, True)
     cluster.apply(1, 2)
     cluster.set_state(0, 2, True)
@@ -127,16 +152,27 @@ def test_deposed_leader_makes_nothing_due(cluster):
     assert cluster.clock.now == 0
 
 
-def test_check_waits_thirty_seconds_for_a_leader_and_then_ends_without_a_verdict(cluster):
+def test_servers_must_elect_a_leader_within_twenty_seconds(cluster):
+    with raises("expected one leader, got none"):
+        cluster.duties.check_applied()
+    assert cluster.clock.now == 21
+
+
+def test_check_ends_without_a_verdict_if_the_leader_keeps_changing(cluster):
     cluster.apply(1, 0)
+    for second in range(1, 40):
+        cluster.clock.at(second, cluster.set_state, 0, second, True)
     cluster.duties.check_applied()
-    assert (cluster.clock.now, cluster.duties.warnings) == (31, {})
+    assert (cluster.clock.now, cluster.duties.missed) == (31, "the servers catch up without a further command")
 
 
-def test_step_that_becomes_due_within_thirty_seconds_gets_its_whole_time(cluster):
-    cluster.apply(1, 0)
-    cluster.clock.at(30, cluster.set_state, 0, 1, True)
-    with raises("server 1 does not apply"):
+def test_step_that_becomes_due_within_thirty_seconds_gets_its_whole_time(cluster, beating):
+    cluster.set_state(0, 1, True)
+    for index, second in ((1, 15), (2, 30)):
+        cluster.apply(index, 0, 1)
+        cluster.clock.at(second, cluster.apply, index, 2)
+    cluster.apply(3, 0, 1)
+    with raises("server 2 does not apply"):
         cluster.duties.check_applied()
     assert cluster.clock.now == 51
 

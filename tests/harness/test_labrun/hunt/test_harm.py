@@ -154,4 +154,4 @@ def test_cut_excuses_no_leader_whose_followers_only_reply(tmp_path):
     edits = {"elif self.nextIndex[peer] == args.PrevLogIndex + 1:": "elif False:"}
     target = target_for(tmp_path, changed(CORRECT, edits), "2B")
     (outcome,) = outcomes_of(target, "backs_up_for_a_follower_that_is_behind", seeds=1)
-    assert "failed to reach agreement" in outcome.message
+    assert outcome.message.endswith("does not apply a committed entry")

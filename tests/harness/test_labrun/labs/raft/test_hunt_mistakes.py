@@ -81,7 +81,7 @@ MISTAKES = {  # the part, the source, the scenario that shows the mistake, and w
     "skips too few discarded entries": ("2D", reference("self.lastIncludedIndex - prev :]", "self.lastIncludedIndex - prev - 1 :]"), "accepts_entries_that_it_has_discarded", "apply error"),
     "refuses discarded entries": ("2D", reference("entries = entries[self.lastIncludedIndex - prev :]", "return"), "accepts_entries_that_it_has_discarded", "agreement"),
     "backs up into its snapshot": ("2D", reference("if index > self.lastIncludedIndex and self.term(index) ==", "if self.term(index) =="), "survives_a_conflict_in_discarded_entries", "IndexError"),
-    "counts its newest snapshot": ("2D", reference(SENDS_SNAPSHOT, f"{SENDS_SNAPSHOT}; last = self.lastIncludedIndex"), "counts_only_the_snapshot_that_it_sent", "agreement"),
+    "counts its newest snapshot": ("2D", reference(SENDS_SNAPSHOT, f"{SENDS_SNAPSHOT}; last = self.lastIncludedIndex"), "counts_only_the_snapshot_that_it_sent", "does not apply"),
     "searches a term in the snapshot": ("2D", reference("reply.XIndex - 1 > self.lastIncludedIndex", "reply.XIndex > 1"), "repairs_a_conflict_next_to_a_snapshot", "IndexError"),
     "sends the last discarded entry": ("2D", reference("[peer] <= self.lastIncludedIndex", "[peer] < self.lastIncludedIndex"), "votes_by_the_last_discarded_entry", "apply error"),
 }  # fmt: skip
@@ -113,7 +113,7 @@ def test_bare_majority_needs_the_term_of_a_refused_prevote(tmp_path, ignores_ter
     result = finding.run(
         finding.target_for("2C", write_raft(tmp_path, source)), "makes_progress_with_a_bare_majority", 1
     )
-    assert result.finding == "one(5) failed to reach agreement" * ignores_term
+    assert result.finding == "expected one leader, got none" * ignores_term
     assert result.is_reached
 
 

@@ -41,9 +41,9 @@ def test_walks_contain_only_steps_of_their_part(part):
     text = "\n".join(line for scenario in drawn(part) for line in scenario.lines)
     first_parts = {
         "2A": ["delays.drop_requests", "delays.delay_replies", "stalls.before", "walk.check_majority"],
-        "2B": ["walk.submit", "random_commands.start", "walk.check_applied"],
+        "2B": ["walk.submit", "random_commands.start", "walk.offer"],
         "2C": ["walk.restart", "walk.crash", "crashes.in_save", "crashes.after_commit"],
-        "2D": ["snapshot=True", "delays.snapshot_every"],
+        "2D": ["snapshot=True", "delays.snapshot_every", "walk.take_snapshot"],
     }
     for first, calls in first_parts.items():
         assert [call for call in calls if call in text] == (calls if part >= first else [])

@@ -283,13 +283,13 @@ def test_history_that_is_too_hard_to_decide_is_no_failure(monkeypatch):
 def test_inspection_records_some_written_scenarios_but_no_stalls_and_no_walks(monkeypatch):
     depths = defaultdict(set)
 
-    def note_depth(target, scenario, seed, depth):
+    def note_depth(target, scenario, seed, depth="verdict"):
         depths["stalls" if scenario.name == SWEEP else "written" if scenario.name else "walk"].add(depth)
         return Outcome(scenario, seed)
 
     monkeypatch.setattr("labrun.hunt.search.execute", note_depth)
     Hunt(target_for("3A", PLAIN_SERVICE), 1, Amount(scenarios=3), inspect=lambda outcome: None).run()
-    assert depths == {"written": {"steps", "messages"}, "stalls": {"messages"}, "walk": {"messages"}}
+    assert depths == {"written": {"steps", "verdict"}, "stalls": {"verdict"}, "walk": {"verdict"}}
 
 
 @pytest.mark.release

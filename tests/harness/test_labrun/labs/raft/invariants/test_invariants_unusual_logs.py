@@ -23,7 +23,7 @@ def symptoms_of(folder, variations, name, *arguments):
     ("design", "scenario", "remedy"),
     [
         ("log-with-its-end", "refuses_a_longer_but_older_log", "delete them after a conflict"),
-        ("log-with-an-overlap", "votes_by_the_last_discarded_entry", "no items before the snapshot's last index"),
+        ("log-with-an-overlap", "votes_by_the_last_discarded_entry 9", "no items before the snapshot's last index"),
         ("heartbeat-placeholder", "keeps_entries_after_a_late_request after", "send an empty list"),
     ],
 )
@@ -36,10 +36,10 @@ def test_correct_design_gets_only_a_remedy(design, scenario, remedy, tmp_path):
 @pytest.mark.release
 @pytest.mark.parametrize(
     ("design", "scenario"),
-    [("heartbeat-placeholder", "votes_once_in_a_term"), ("heartbeat-rpc", "votes_by_the_last_discarded_entry")],
+    [("heartbeat-placeholder", "votes_once_in_a_term"), ("heartbeat-rpc", "votes_by_the_last_discarded_entry 9")],
 )
 def test_unreadable_messages_are_not_blamed_on_the_log(design, scenario, tmp_path):
-    symptoms = symptoms_of(tmp_path, named([design, "own-words-in-messages"]), scenario)
+    symptoms = symptoms_of(tmp_path, named([design, "own-words-in-messages"]), *scenario.split())
     assert not any("your field log" in symptom for symptom in symptoms)
 
 

@@ -34,7 +34,7 @@ def test_misread_role_is_not_checked(tmp_path, monkeypatch):
     monkeypatch.setattr(
         confirmation, "_to_role", lambda value: value
     )  # each change of the Leader looks like a new role
-    (symptom,) = symptoms_of(write_raft(tmp_path, LEADER_WITH_STATE), "repeats_entries_after_lost_replies")
+    (symptom,) = set(symptoms_of(write_raft(tmp_path, LEADER_WITH_STATE), "repeats_entries_after_lost_replies"))
     assert symptom.startswith('not checked: the wrong step "creates an entry without leading", because the lab has')
 
 
