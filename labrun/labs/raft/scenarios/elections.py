@@ -264,6 +264,8 @@ def times_out_despite_an_old_leader(make_config: Callable[..., Config]) -> None:
             scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
         cfg.delays.drop_requests([candidate], [leader, follower])
         cfg.delays.drop_replies([candidate], [leader])
+        answers = scenario.watch_replies([candidate], [leader])
         cfg.connect(candidate)
         term = scenario.term(candidate)
         scenario.wait_until("the candidate starts further elections", lambda: scenario.term(candidate) > term + 1, 12)
+        scenario.confirm("old heartbeats reach the candidate", answers)

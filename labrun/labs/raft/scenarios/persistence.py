@@ -71,7 +71,10 @@ def saves_an_append_in_one_step(make_config: Callable[..., Config]) -> None:
         scenario.crash_after_save(follower)
 
         cfg.crash1(leader)
+        cfg.delays.drop_requests([follower], [old_leader])  # so that the other server is the candidate
         scenario.restart(old_leader, follower)
+        scenario.wait_for_replies([follower], old_leader, 2)  # it may ignore the first request after its start
+        cfg.delays.stop_holding()
         scenario.check_progress(5)
 
 

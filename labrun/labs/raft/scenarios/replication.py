@@ -212,7 +212,10 @@ def judges_its_earlier_candidate_anew(make_config: Callable[..., Config]) -> Non
         cfg.delays.hold_requests([voter], [candidate])
         scenario.wait_until_held([voter], [candidate])  # the reply to this heartbeat will bring the last term
         cfg.delays.drop_requests([voter, leader], everyone)
-        scenario.wait_until("the candidate leads", lambda: scenario.leads(candidate))
+        cfg.delays.drop_requests([candidate], [voter], "AppendEntries")  # no heartbeat overtakes the request for a vote
+        answers = scenario.watch_replies([voter], [candidate])
+        scenario.wait_until("the candidate leads", lambda: scenario.leads(candidate) and answers())
+        cfg.delays.delay_requests([candidate], [voter], 0.001)  # they are no longer dropped
         scenario.wait_for_replies([voter, leader], candidate)
 
         cfg.delays.stop_holding()

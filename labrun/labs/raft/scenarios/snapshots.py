@@ -198,9 +198,9 @@ def sends_a_snapshot_to_a_lagging_follower(make_config: Callable[..., Config]) -
         scenario.confirm_installed(follower)
 
 
-@INSTALLING.scenario("Figure 13, step 5")
-def passes_on_an_installed_snapshot(make_config: Callable[..., Config]) -> None:
-    """A server installs a snapshot, restarts twice, and must pass the snapshot on."""
+@INSTALLING.scenario("Figure 13, step 5", cases=[(2,), (0,)])
+def passes_on_an_installed_snapshot(make_config: Callable[..., Config], restarts: int = 2) -> None:
+    """A server installs a snapshot, restarts {restarts} times, and must pass the snapshot on."""
     with make_config(5, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, follower, other, heir, last = scenario.wait_for_leader()
         cfg.crash1(heir)
@@ -209,7 +209,7 @@ def passes_on_an_installed_snapshot(make_config: Callable[..., Config]) -> None:
         scenario.restart(heir)
         scenario.wait_until_applied([heir], 9)
         scenario.confirm_installed(heir)
-        for command in (10, 11):
+        for command in range(10, 10 + restarts):
             scenario.restart(heir)
             scenario.check_progress(command)
         scenario.elect(heir)
@@ -278,15 +278,19 @@ def never_lowers_its_commit_index(make_config: Callable[..., Config]) -> None:
 def follows_a_leader_that_repeats_a_snapshot(make_config: Callable[..., Config]) -> None:
     """A follower gets the same snapshot for 2 s, because its replies are lost."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
-        leader, other, follower = scenario.wait_for_leader()
-        cfg.crash1(follower)
-        scenario.commit([leader, other], "apple", *range(2, 11))
-        cfg.sleep(0.2)  # the requests with entries have failed
-        cfg.delays.drop_replies([follower], [leader], containing="apple")
-        scenario.restart(follower)
-        scenario.wait_until_received([follower], "apple")
-        scenario.confirm_installed(follower)
-        cfg.sleep(2)
+        for fruit in ("apple", "banana", "cherry"):  # an election counts as needless only after steady requests
+            leader, other, follower = scenario.wait_for_leader()
+            cfg.crash1(follower)
+            scenario.commit([leader, other], fruit, *range(2, 11))
+            cfg.sleep(0.2)  # the requests with entries have failed
+            cfg.delays.drop_replies([follower], [leader], containing=fruit)
+            scenario.restart(follower)
+            scenario.wait_until_received([follower], fruit)
+            scenario.confirm_installed(follower)
+            answers = scenario.watch_replies([follower], [leader])
+            cfg.sleep(2)
+            scenario.confirm("further requests reach the follower", answers)
+            cfg.delays.stop_holding()
 
 
 @INSTALLING.scenario("Figure 2, Leaders")
@@ -303,6 +307,7 @@ def counts_only_the_snapshot_that_it_sent(make_config: Callable[..., Config]) ->
         cfg.delays.drop_requests([leader], [follower])
         scenario.commit([leader, other], *range(11, 21))
         scenario.confirm_installed(follower)
+        scenario.confirm_leader(leader)
         scenario.deliver([follower])
         cfg.delays.stop_holding()
         cfg.disconnect(other)
@@ -440,7 +445,7 @@ def times_out_despite_old_snapshots(make_config: Callable[..., Config]) -> None:
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, other, candidate = scenario.wait_for_leader()
         cfg.disconnect(candidate)
-        scenario.commit([leader, other], *range(1, 11))
+        scenario.commit([leader, other], "apple", *range(2, 11))
         scenario.confirm_snapshots(leader)
         for _ in range(5):  # these elections show how long its timeouts are
             scenario.wait_for_term([candidate], scenario.term(candidate) + 1)
@@ -449,3 +454,4 @@ def times_out_despite_old_snapshots(make_config: Callable[..., Config]) -> None:
         cfg.connect(candidate)
         term = scenario.term(candidate)
         scenario.wait_until("the candidate starts further elections", lambda: scenario.term(candidate) > term + 1, 12)
+        scenario.wait_until_received([candidate], "apple")  # within the snapshot

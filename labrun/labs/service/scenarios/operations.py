@@ -52,12 +52,17 @@ def reads_no_old_data(make_config: Callable[..., Config]) -> None:
         group = scenario.one_group()
         reader = scenario.new_client()
         for number in range(12):  # a lease that is too long shows only after an early election
-            old_leader, _, _ = scenario.wait_for_leader(group)
-            writer = scenario.new_client(avoiding=old_leader)
+            old_leader, *followers = scenario.wait_for_leader(group)
             reader.read("a")
+            writers = [scenario.new_client(avoiding=old_leader) for _ in followers]
+            for follower, writer in zip(followers, writers, strict=True):  # so that no clerk has to find the successor
+                scenario.aim_at(follower, writer.write, "a", f"({writer.number})")
             cfg.sleep(cfg.rng.uniform(0.1, 0.3))
             scenario.cut_off(old_leader)
-            writer.write("a", f"({number})")
+            scenario.wait_for_leader(followers)
+            cfg.delays.stop_holding()
+            scenario.deliver()
+            scenario.wait_until("a write returns", lambda writers=writers: any(map(scenario.has_returned, writers)))
             scenario.aim_at(old_leader, reader.read, "a")
             scenario.deliver()
             scenario.happens(lambda: scenario.has_returned(reader), 0.05 if number else 1)

@@ -109,11 +109,12 @@ def refuses_a_write_after_a_transfer(make_config: Callable[..., Config]) -> None
         scenario.move(key, new)
         scenario.wait_until_held(followers, [leader])
         scenario.deliver(scenario.numbers_of(writer))
+        scenario.confirm("the old owner logs the write", lambda: scenario.has_saved([leader], "banana"), 0.1)
 
         cfg.delays.stop_holding()
         cfg.delays.drop_replies(followers, [leader], containing="banana")
         scenario.deliver(followers)
-        scenario.happens(lambda: scenario.has_saved(new, "apple"), 1)
+        scenario.confirm("the shard arrives first", lambda: scenario.has_saved(new, "apple"), 1)
         scenario.finish_and_check(key)
 
 
@@ -132,7 +133,7 @@ def waits_for_a_lagging_old_owner(make_config: Callable[..., Config]) -> None:
         scenario.wait_for_configuration(new)
         scenario.happens(lambda: scenario.has_saved(new, "apple"), 0.5)  # only if it is handed over too early
         scenario.begin(client.Append, key, "banana")
-        scenario.happens(lambda: scenario.has_returned(client), 0.5)
+        scenario.confirm("the old owner executes the write", lambda: scenario.has_returned(client), 0.5)
         scenario.finish_and_check(key)
 
 
@@ -215,7 +216,9 @@ def executes_once_after_a_refusal(make_config: Callable[..., Config]) -> None:
         scenario.move(key, new)
         scenario.wait_for_transfer(key)
         cfg.delays.stop_holding()
+        answers = scenario.watch_replies(old, clerk)
         scenario.deliver()
+        scenario.confirm("the repetition reaches the old owner", answers, 2)
         scenario.finish_and_check(key)
 
 
@@ -319,7 +322,7 @@ def finishes_a_transfer_without_clerks(make_config: Callable[..., Config]) -> No
         scenario.move(key, new)
         scenario.wait_for_configuration(new)
         scenario.begin(client.Put, other_key, "x" * 1000)  # causes a snapshot, if the group accepts it now
-        scenario.happens(scenario.has_returned, 0.5)
+        scenario.confirm("the group executes a write while it awaits the shard", scenario.has_returned, 0.5)
         scenario.finish_and_check(key)
         cfg.sleep(0.25)  # the groups may still confirm the transfer
         scenario.confirm_snapshots(*new)
@@ -378,4 +381,8 @@ def trims_a_log_of_any_change(make_config: Callable[..., Config]) -> None:
             has_arrived = scenario.has_saved(shards.new, "pear")
             if has_arrived and not scenario.happens(lambda: scenario.has_snapshots(shards.new, "pear"), 2):
                 scenario.fill_log(shards.new)
+        scenario.confirm(
+            "the shards arrive",
+            lambda: scenario.has_saved(shards.new, "pear") or scenario.has_snapshots(shards.new, "pear"),
+        )
         scenario.finish_and_check()
