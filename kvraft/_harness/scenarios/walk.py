@@ -46,6 +46,8 @@ CHANGES = 8
 BUSY_TIME = 0.3  # s between two changes
 SLOW_COMMITS = 0.02  # s, during the second half
 OPERATION_GAP = 0.02  # s
+KINDS = ("read", "write", "overwrite")
+KINDS_THAT_HIDE_NOTHING = ("read", "write", "write")  # a Put would hide that an earlier write is lost
 
 
 class Walk:
@@ -414,11 +416,14 @@ class Walk:
     def keep_changing(self) -> None:
         """Run a whole walk, in which clients work while leaders change, servers restart and shards move."""
         self.start(BUSY_CLIENTS)
-        self._work(BUSY_TIME)
+        self._work(KINDS)
         for number in range(CHANGES):
-            self.set_commit_time(SLOW_COMMITS if number >= CHANGES // 2 else 0)
+            is_second_half = number >= CHANGES // 2
+            self.set_commit_time(SLOW_COMMITS if is_second_half else 0)
             self._change(number)
-            self._work(BUSY_TIME)
+            self._work(KINDS_THAT_HIDE_NOTHING if is_second_half else KINDS)
+            if is_second_half and number % 2:  # only a restart shows what a snapshot lacks
+                self.restart(*self._groups[number // 2 % len(self._groups)]._numbers)
         self.finish()
 
     def _change(self, number: int) -> None:
@@ -436,10 +441,10 @@ class Walk:
             case 3:
                 self.restart(self.leader(g))
 
-    def _work(self, seconds: float) -> None:
+    def _work(self, kinds: Sequence[str]) -> None:
         rng = self._cfg.rng
-        for _ in range(round(seconds / OPERATION_GAP)):
+        for _ in range(round(BUSY_TIME / OPERATION_GAP)):
             if idle := [client for client in self.clients if self.is_idle(client)]:
-                client, key, kind = rng.choice(idle), rng.choice(KEYS), rng.choice(["read", "write", "overwrite"])
+                client, key, kind = rng.choice(idle), rng.choice(KEYS), rng.choice(kinds)
                 self.begin(client, kind, *([key] if kind == "read" else [key, next(self._values)]))
             self._cfg.sleep(OPERATION_GAP)

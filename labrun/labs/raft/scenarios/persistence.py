@@ -136,7 +136,7 @@ def saves_a_vote_in_a_known_term(make_config: Callable[..., Config]) -> None:
             return len(asking) == len(candidates)
 
         scenario.wait_until("three candidates ask for a vote", have_asked)
-        scenario.deliver([outdated])
+        cfg.delays.release([outdated], in_order=True)  # no pause follows, in which the old leader might time out
         scenario.deliver([first])
         scenario.confirm("the second candidate wins", lambda: scenario.leads(first), 0.15)
         scenario.restart(*voters)

@@ -289,7 +289,8 @@ def counts_only_the_entries_that_it_sent(make_config: Callable[..., Config], ser
         scenario.wait_until_applied([leader], index)
         for follower in too_few:
             scenario.wait_until_received([follower], "banana")
-            scenario.deliver([follower])
+            cfg.delays.release([follower])  # its reply is held only if the request has repeated the earlier entry
+            cfg.sleep(0.005)
 
         cfg.disconnect(leader)
         scenario.check_progress("cherry")

@@ -88,7 +88,6 @@ def installs_a_snapshot_in_any_state(
             scenario.commit([arrival.leader], "apple")
             cfg.sleep(0.2)
             scenario.heal()
-            cfg.sleep(0.01)  # the service goes on, and calls Snapshot before `check_progress` postpones that
             scenario.check_progress()
         scenario.restart(arrival.follower)
         scenario.check_progress("banana")

@@ -199,7 +199,7 @@ def sends_a_snapshot_to_a_lagging_follower(make_config: Callable[..., Config]) -
 
 
 @INSTALLING.scenario("Figure 13, step 5", cases=[(2,), (0,)])
-def passes_on_an_installed_snapshot(make_config: Callable[..., Config], restarts: int = 2) -> None:
+def passes_on_an_installed_snapshot(make_config: Callable[..., Config], restarts: int) -> None:
     """A server installs a snapshot, restarts {restarts} times, and must pass the snapshot on."""
     with make_config(5, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, follower, other, heir, last = scenario.wait_for_leader()

@@ -42,14 +42,3 @@ def keeps_its_data_with_stalls(make_config: Callable[..., Config], function: str
     with make_config(3, maxraftstate=500, controls_raft=True) as cfg:
         cfg.stalls.before(function, code, 0.8, nth=nth)
         cfg.walk.keep_changing()
-
-        # So far, Puts have hidden most losses. Now only Appends follow, and all servers restart from their snapshots.
-        cfg.stalls.before(function, code, 0.8, nth=nth)
-        for _ in range(4):  # stalls pause from time to time
-            for client in cfg.walk.clients:
-                cfg.walk.begin(client, "write", "a", f"({cfg.seconds():.2f})")
-                cfg.sleep(0.02)
-            cfg.sleep(0.8)
-            for group in cfg.walk._groups:
-                cfg.walk.restart(*group._numbers)
-        cfg.walk.finish()
