@@ -8,6 +8,7 @@ class Progress:
 
     def __init__(self) -> None:
         self._delivered: dict[tuple[int, int], int] = {}  # by instance: the last index that its service has received
+        self._commands: dict[tuple[int, int], int] = {}  # the same, but snapshots do not count
         self._installing: set[tuple[int, int]] = set()  # the instances whose services have received a snapshot
         self._snapshots: dict[int, int] = {}  # by a snapshot's hash: the last index for which a service has made it
 
@@ -21,10 +22,16 @@ class Progress:
         index = message.SnapshotIndex if message.SnapshotValid else message.CommandIndex
         if (message.SnapshotValid or message.CommandValid) and isinstance(index, int):
             self._delivered[instance] = max(index, self._delivered.get(instance, 0))
+            if not message.SnapshotValid:
+                self._commands[instance] = index
 
     def delivered(self, instance: tuple[int, int]) -> int:
         """Return the last index that an instance's service has received on applyCh, or 0."""
         return self._delivered.get(instance, 0)
+
+    def last_command(self, instance: tuple[int, int]) -> int:
+        """Return the index of the last command that an instance's service has received, or 0."""
+        return self._commands.get(instance, 0)
 
     def has_installed(self, instance: tuple[int, int]) -> bool:
         return instance in self._installing

@@ -146,11 +146,14 @@ class Services:
         cast(SnapshotRaft, rf).Snapshot(index, snapshot)
 
     @contextlib.contextmanager
-    def postponing_snapshots(self, servers: Collection[int]) -> Iterator[None]:
-        """Keep some services from calling Snapshot in a block. At its end, each makes the last call that was due."""
-        postponed = self._postponed = dict.fromkeys(servers)
+    def postponing_snapshots(self) -> Iterator[Callable[[int], object]]:
+        """Yield a function that keeps a server's service from calling Snapshot until the end of the block.
+
+        Each such service then makes the last call that was due.
+        """
+        postponed = self._postponed = {}
         try:
-            yield
+            yield postponed.setdefault
         finally:
             self._postponed = {}
         for call in list(postponed.values()):

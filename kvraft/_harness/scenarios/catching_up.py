@@ -39,8 +39,9 @@ class CatchingUp:
             leader = group.Leader() if behind else None
             if leader is None or leader not in members:
                 continue
-            # A new leader commits the entries of older terms only together with one of its own.
-            index = min(self._last_indices[group], _delivered(group, leader))
+            # A new leader commits the entries of older terms only together with one of its own. It may not even know
+            # that the entries in its snapshot are committed.
+            index = min(self._last_indices[group], group._progress.last_command(group._instance_of(leader)))
             for i in behind:
                 if not _has_reached(group, i, index):
                     return Lag(group._numbers[i], group._numbers[leader], index)

@@ -167,10 +167,14 @@ class ServiceSteering(Steering):
         """Return whether the operations of these clients have returned; by default, those of all clients."""
         return not any(self._open[client].is_alive() for client in clients or self._open)
 
+    def wait_for_first(self, *clients: ClerkUser[Any]) -> None:
+        """Wait until the operation of any of these clients has returned."""
+        self.wait_until("an operation returns", lambda: any(map(self.has_returned, clients)))
+
     # --- saved states ---
 
     def has_saved(self, servers: Collection[int], text: str, times: int = 1) -> bool:
-        """Return whether the saved log of any of these servers contains a text, at least so many times."""
+        """Return whether the saved log of any of these servers contains a text, at least `times` times."""
         return any(self._persister_of(server).ReadRaftState().count(text.encode()) >= times for server in servers)
 
     def _has_installed(self, server: int) -> bool:

@@ -176,19 +176,18 @@ class Duties:
     def _left_alone(self) -> Iterator[Looks]:
         """Only watch the servers, because a command, an election or a snapshot can heal a stuck one.
 
-        Only a leader's snapshot can do so. A follower's service still takes snapshots, which finds deadlocks.
+        Only a leader's snapshot can heal a follower. The followers still take snapshots, which finds deadlocks.
         """
-        leaders = [i for i, (_, leads) in self._states().items() if leads]
         links: set[tuple[int, int]] = set()
 
         def note(sender: int, receiver: int) -> bool:
             links.add((sender, receiver))
             return True
 
-        with self._services.postponing_snapshots(leaders), _intercepting(self._group, note):
-            yield self._recovering(links)
+        with self._services.postponing_snapshots() as postpone, _intercepting(self._group, note):
+            yield self._recovering(links, postpone)
 
-    def _recovering(self, links: Collection[tuple[int, int]]) -> Looks:
+    def _recovering(self, links: Collection[tuple[int, int]], postpone_snapshots: Callable[[int], object]) -> Looks:
         """`links` has the sender and the receiver of each request, and grows meanwhile. The leader may change."""
         connected = self._connected()
         while True:
@@ -196,6 +195,7 @@ class Duties:
                 yield Due(None, "expected one leader, got none", f"the connected servers are {connected}")
                 continue
             term, leader = newest
+            postpone_snapshots(leader)
             if neglected := [i for i in connected if i != leader and (leader, i) not in links]:
                 yield _without_heartbeats(leader, term, neglected)
             elif due := self._unapplied(leader, term, self._last_owed(leader, term)):

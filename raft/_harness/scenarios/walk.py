@@ -130,7 +130,7 @@ class RaftWalk:
                 self._cluster.sleep(BURST_GAP)
 
     def offer(self, server: int, *commands: Any) -> None:
-        """Call a server's `Start` with these very commands, which may equal earlier ones."""
+        """Call a server's `Start` with exactly these commands, which may equal earlier ones."""
         if server not in self.running():
             return
         for command in commands:
@@ -223,7 +223,7 @@ class RaftWalk:
             self._duties.check_leader(server, f"led by {server}" if self._has_commands else None)
 
     def finish(self) -> None:
-        """Do as `check_applied` does. If the walk has had commands, all servers must then agree on another one.
+        """Call `check_applied`. If the walk has had commands, all servers must then agree on another one.
 
         A Raft gets 7 s for its open Calls and 0.3 s for each entry before the lab's usual limit begins.
         """

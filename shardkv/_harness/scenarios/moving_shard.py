@@ -87,7 +87,7 @@ class MovingShard:
         self._requests: list[Message] = []  # between the groups, whether or not they arrive
         self._writers: dict[str, Client] = {}  # by key
         self._writes = 0
-        self.has_lost: Callable[[], bool] = lambda: False  # whether the last `move` with `losing` has met that Call
+        self.has_lost: Callable[[], bool] = lambda: False  # whether the last `move` with `losing` has dropped a Call
         self._delays.follow_requests(self._note_request)
 
     def _note_request(self, request: Message) -> None:

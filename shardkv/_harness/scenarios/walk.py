@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import labrpc
 from kvraft._harness.clerk_config import ClerkConfig
 from kvraft._harness.scenarios.stand_in_raft import EVERY_COMMIT
 from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.scenarios.walk import KEYS, SHORT_PATIENCE, Walk
-from labrpc.harness.stacks.threads import Stacks
+from labrpc.harness.stacks.threads import AwaitedLock, Stacks, ThreadFacts
 from raft._harness.scenarios.delays import Message
 from shardctrler._harness.client import ControllerClient
 from shardkv._harness.groups import ControllerGroup, ShardGroup
@@ -104,17 +104,18 @@ class ShardWalk(Walk):
     def check_without_controller(self) -> None:
         """Call `settle`, cut the groups off from the controller for up to 3 s, and let each client read a key.
 
-        The assignment promises no answer meanwhile. But it forbids holding the lock during a Call, so the check fails
-        if a handler still waits for a lock whose holder calls the controller.
+        The assignment promises no answer meanwhile, but it forbids holding the server's lock during a Call. So the
+        check fails only if a handler that does not need the controller has waited for the lock of a thread that does.
         """
         self.settle()
         callers: dict[int, int] = {}  # the server of each thread that calls the controller, by the thread's ident
+        is_cut = True
 
         def may_pass(message: Message) -> bool:
             is_of_group = message.sender >= self._groups[0]._numbers.start
             if is_of_group and message.receiver in self._controller.numbers:
                 callers[threading.get_ident()] = message.sender
-                return False
+                return not is_cut
             return self._lets_pass(message)
 
         self._cfg._note("lose the requests from the groups to the controller", "hold")
@@ -122,26 +123,17 @@ class ShardWalk(Walk):
         self._cfg.sleep(POLLING_TIME)
         for client, key in zip(self.clients.values(), itertools.cycle(KEYS)):
             self._begin(client, "read", key)
-        if not self._steering.happens(lambda: not self._busy, SHORT_PATIENCE):
-            self._check_locks_of(callers)
-        self._cfg._note("lose no further requests")
-        self._delays.filter_by(self._lets_pass)
-        self._await_answers()
+        have_returned = self._steering.happens(lambda: not self._busy, SHORT_PATIENCE)
+        blocked = [] if have_returned else list(_handlers_blocked_by(callers))
 
-    def _check_locks_of(self, callers: Mapping[int, int]) -> None:
-        """Fail if a handler waits for one of these threads. Handlers that all call the controller may share a lock."""
-        threads = threading.enumerate()
-        handlers = {thread.ident for thread in threads if thread.name == labrpc.IDLE_NAME}
-        for thread in Stacks(threads).busy():
-            lock = thread.awaits
-            if thread.ident not in handlers or lock is None or lock.holder is None:
-                continue
-            if lock.holder in callers and lock.holder not in handlers:
-                server = callers[lock.holder]
-                facts = (
-                    f"a handler waits {thread.place} for {lock.name}, which {lock.holder_name} holds during that Call"
-                )
+        self._cfg._note("lose no further requests")
+        is_cut = False
+        self._await_answers()
+        self._delays.filter_by(self._lets_pass)
+        for handler, lock, server in blocked:
+            if handler.ident not in callers:  # or else the lock may guard only the controller's clerk
                 message = f"server {server} answers no clerk while it calls the controller"
+                facts = f"a handler waited {handler.place} for {lock.name}, which {lock.holder_name} held; checked"
                 self._cfg.fail(message, facts, kind="duty", cause="duty", servers=[server])
 
     def _await_transfers(self) -> None:
@@ -180,3 +172,15 @@ class ShardWalk(Walk):
             self.elect(self._cfg.rng.choice(self._groups[owner]._numbers))
         else:
             self.move(KEYS[0], owner)
+
+
+def _handlers_blocked_by(servers: Mapping[int, int]) -> Iterator[tuple[ThreadFacts, AwaitedLock, int]]:
+    """Yield each handler that waits for a lock of some threads, the lock, and the server. The keys are their idents."""
+    threads = threading.enumerate()
+    handlers = {thread.ident for thread in threads if thread.name == labrpc.IDLE_NAME}
+    for thread in Stacks(threads).busy():
+        lock = thread.awaits
+        if thread.ident not in handlers or lock is None or lock.holder is None:
+            continue
+        if lock.holder in servers and lock.holder not in handlers:
+            yield thread, lock, servers[lock.holder]

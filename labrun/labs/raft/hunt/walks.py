@@ -44,7 +44,7 @@ OWN_INTERVALS_SHARE = 0.6  # give each service its own interval between snapshot
 MAJORITY_SHARE = 0.5  # end with a bare majority
 DUTY_SHARE = 0.3  # check that a server can lead
 POLLING_SHARE = 0.3  # have services that also call Snapshot between the moves
-ALIKE_SHARE = 0.15  # have commands that are equal, or false in a condition
+ALIKE_SHARE = 0.15  # have commands that are equal or falsy
 
 LEADER = "cfg.walk.leader()"
 

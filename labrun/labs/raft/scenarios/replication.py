@@ -176,7 +176,7 @@ def refuses_a_candidate_with_a_shorter_log(make_config: Callable[..., Config]) -
         cfg.disconnect(leader)  # the follower may not know that the entry is committed
         cfg.delays.drop_requests([follower], [candidate])
         cfg.connect(candidate)
-        scenario.wait_for_replies([follower], candidate, 2)  # it may ignore the first request, out of loyalty
+        scenario.wait_for_replies([follower], candidate, 2)  # it may ignore one, having just heard its leader
         cfg.delays.stop_holding()
         scenario.check_progress(3)
 
@@ -198,13 +198,13 @@ def refuses_a_longer_but_older_log(make_config: Callable[..., Config]) -> None:
 
         cfg.disconnect(leader)  # the voter may not know that the entry is committed
         cfg.connect(candidate)
-        scenario.wait_for_replies([voter], candidate, 2)  # it may ignore the first request, out of loyalty
+        scenario.wait_for_replies([voter], candidate, 2)  # it may ignore one, having just heard its leader
         cfg.delays.stop_holding()
         scenario.check_progress(5)
 
 
 @UP_TO_DATE.scenario("Figure 2, State: votedFor", about=UP_TO_DATE_LOG)
-def judges_its_earlier_candidate_anew(make_config: Callable[..., Config]) -> None:
+def rechecks_its_earlier_candidate(make_config: Callable[..., Config]) -> None:
     """A voter learns later terms without a vote. Then its last candidate asks again, and lacks a committed entry."""
     with make_config(3) as cfg, cfg.scenario as scenario:
         everyone = voter, candidate, leader = scenario.wait_for_leader()

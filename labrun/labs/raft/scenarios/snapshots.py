@@ -45,17 +45,17 @@ def resumes_from_its_saved_snapshot(make_config: Callable[..., Config]) -> None:
 @DISCARDING.scenario(
     "assignment 2D, The last discarded entry",
     about=UP_TO_DATE_LOG + SNAPSHOT_HAS_ITS_TERM,
-    cases=[("9",), ("9 9",), ("9 5",)],
+    cases=[("9",), ("9 and 9",), ("9 and 5",)],
 )
 def votes_by_the_last_discarded_entry(make_config: Callable[..., Config], indices: str) -> None:
-    """A server restarts with only a snapshot, whose last entry a candidate lacks. Snapshot has got: {indices}."""
+    """A service calls Snapshot with {indices}, and its server restarts. A candidate lacks entry 9."""
     with make_config(3, snapshot=True) as cfg, cfg.scenario as scenario:
         leader, candidate, voter = scenario.wait_for_leader()
         scenario.commit([leader, candidate, voter], *range(1, 9))
         cfg.crash1(candidate)
         scenario.commit([leader, voter], 9)
         scenario.confirm_snapshots(voter)
-        for index in indices.split()[1:]:
+        for index in indices.split(" and ")[1:]:
             scenario.take_snapshot(voter, int(index))
         term = scenario.term(leader)
         cfg.crash1(leader)

@@ -62,7 +62,7 @@ def reads_no_old_data(make_config: Callable[..., Config]) -> None:
             scenario.wait_for_leader(followers)
             cfg.delays.stop_holding()
             scenario.deliver()
-            scenario.wait_until("a write returns", lambda writers=writers: any(map(scenario.has_returned, writers)))
+            scenario.wait_for_first(*writers)
             scenario.aim_at(old_leader, reader.read, "a")
             scenario.deliver()
             scenario.happens(lambda: scenario.has_returned(reader), 0.05 if number else 1)
@@ -150,8 +150,8 @@ def ignores_a_late_request_or_reply(make_config: Callable[..., Config]) -> None:
         client, other = scenario.new_client(), scenario.new_client()
         scenario.aim_at(leader, client.write, "a", "apple")
         cfg.delays.stop_holding()
-        scenario.confirm("the clerk gives up on its Call", lambda: scenario.has_returned(client), 3)
-        if not scenario.has_returned(client):  # no message can be later than this clerk's next operation
+        scenario.confirm("the clerk's own timeout ends its Call", lambda: scenario.has_returned(client), 3)
+        if not scenario.has_returned(client):  # this clerk cannot overtake its own request
             scenario.finish_and_check()
             return
         scenario.lose_reply(leader, client.write, "a", "banana")
@@ -161,7 +161,7 @@ def ignores_a_late_request_or_reply(make_config: Callable[..., Config]) -> None:
 
         scenario.lose_reply(leader, client.read, "a")  # the reply is held, and arrives at `deliver`
         cfg.delays.stop_holding()
-        scenario.confirm("the clerk gives up on its read", lambda: scenario.has_returned(client), 3)
+        scenario.confirm("the clerk's own timeout ends its read", lambda: scenario.has_returned(client), 3)
         if scenario.has_returned(client):
             other.write("a", "cherry")
             scenario.aim_at(leader, client.read, "a")

@@ -28,8 +28,8 @@ GAPS = (0.08, 0.25, 0.5)  # s between two changes, on average. Most services ask
 LATE_SHARE = 0.25  # of the walks delay messages until a later move
 LATE_GAP = 0.4  # s between their changes
 LATE_TRANSFERS = 2  # in such a walk. More would disturb each other
-RETIRING_SHARE = 0.2  # of the walks shut a group down
-CONTROLLER_LOSS_SHARE = 0.2  # of the walks cut all groups off from the controller at some time
+RETIRING_SHARE = 0.32  # of the walks with more than two groups shut one down
+CONTROLLER_LOSS_SHARE = 0.15  # of the walks cut all groups off from the controller, after their other faults
 UNATTENDED_SHARE = 0.1  # of the walks have a transfer and a change of leaders without clients
 INVOLVED_SHARE = 0.7  # of the faults begin around a change, and as many hit one of its groups
 TRANSFER_TIME = 0.15  # s after a change in which most services move its shards
@@ -155,8 +155,6 @@ class ShardSteps(WalkSteps):
         if self._delays_transfers:
             for _ in range(LATE_TRANSFERS):
                 self._delay_transfer()
-        elif self._rng.random() < CONTROLLER_LOSS_SHARE:
-            self._add(self._rng.uniform(0, self._length), step("check_without_controller"))
         super()._add_faults()
 
     def _some_change(self, share: float) -> int | None:
@@ -303,6 +301,8 @@ class ShardSteps(WalkSteps):
         yield move
 
     def _before_echo(self) -> Iterator[str]:
+        if self._rng.random() < CONTROLLER_LOSS_SHARE:
+            yield step("check_without_controller")
         if self._rng.random() < 0.7:
             yield from (self._move(self._length, key) for key in MOVING_KEYS)
             yield step("write_each_key")

@@ -184,7 +184,7 @@ OF_2B = {
     "backs_up_after_a_refused_heartbeat": [planted("ignores-refused-heartbeat")],
     "refuses_a_candidate_with_a_shorter_log": [unsafe("ignores-the-length")],
     "refuses_a_longer_but_older_log": [planted("longer-log-wins")],
-    "judges_its_earlier_candidate_anew": [
+    "rechecks_its_earlier_candidate": [
         edited(
             "keeps-a-vote-of-an-older-term",
             {

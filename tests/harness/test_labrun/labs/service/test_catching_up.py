@@ -2,6 +2,8 @@
 
 import pytest
 
+from kvraft._harness.progress import Progress
+from raft.api import ApplyMsg
 from support.raft_hunts import outcomes_of
 from test_labrun.labs.service.written_walks import run_walk
 from tools.traps import services
@@ -42,8 +44,14 @@ def test_server_that_restarts_from_a_snapshot_of_the_whole_log_is_not_behind(tmp
     assert outcome.message == ""
 
 
-@pytest.mark.parametrize(("clerk_timeout", "missed"), [(None, "the clerk gives up on its Call"), (0.3, "")])
+@pytest.mark.parametrize(("clerk_timeout", "missed"), [(None, "the clerk's own timeout ends its Call"), (0.3, "")])
 def test_late_request_needs_a_clerk_that_gives_up(clerk_timeout, missed, tmp_path):
     target = target_for("3A", services.write("3A", {"CLERK_TIMEOUT": clerk_timeout}, {}, None, tmp_path))
     (outcome,) = outcomes_of(target, "ignores_a_late_request_or_reply", seeds=1)
     assert (outcome.kind, outcome.missed_state) == (None, missed)
+
+
+def test_snapshot_that_a_leader_delivers_again_makes_nothing_due():
+    progress, leader = Progress(), (0, 2)
+    progress.see_delivery(leader, ApplyMsg(SnapshotValid=True, SnapshotIndex=7))
+    assert (progress.delivered(leader), progress.last_command(leader)) == (7, 0)

@@ -147,6 +147,7 @@ def test_comment_of_a_printed_walk_agrees_with_the_trial():
 
 
 QUERY = "config = self.controller.Query(num)"
+HANDLER = "def Do(self, args: Op, reply: Reply):"
 WITHOUT_CONTROLLER = *AT_GROUP_0, "cfg.walk.check_without_controller()"
 
 
@@ -156,17 +157,25 @@ WITHOUT_CONTROLLER = *AT_GROUP_0, "cfg.walk.check_without_controller()"
         ({QUERY: f"with self.mu:\n                    {QUERY}"}, "answers no clerk while it calls the controller"),
         ({}, ""),
         # The assignment allows a handler to ask the controller, and promises no answer without it.
+        ({HANDLER: f"{HANDLER}\n        MakeCtrlerClerk(self.ctrlers).Query(-1)"}, ""),
         (
             {
-                "def Do(self, args: Op, reply: Reply):": "def Do(self, args: Op, reply: Reply):\n        MakeCtrlerClerk(self.ctrlers).Query(-1)"
+                QUERY: f"with self.clerk_lock:\n                    {QUERY}",
+                HANDLER: f"{HANDLER}\n        with self.clerk_lock:\n            self.controller.Query(-1)",
             },
             "",
         ),
     ],
-    ids=["lock held", "lock free", "handler asks"],
+    ids=["lock held", "lock free", "handler asks", "handler shares the clerk's lock"],
 )
 def test_group_without_its_controller_fails_only_for_a_held_lock(edits, message, tmp_path):
-    edits = edits | {"self.controller = ": "self.ctrlers = ctrlers\n        self.controller = "}
+    edits = (
+        edits
+        | {"import time\n": "import threading\nimport time\n"}
+        | {
+            "self.controller = ": "self.ctrlers, self.clerk_lock = ctrlers, threading.Lock()\n        self.controller = "
+        }
+    )
     outcome = run_walk(target_for("4B", services.write("4B", {}, edits, None, tmp_path)), *WITHOUT_CONTROLLER)
     assert re.sub(r"^server \d+ ", "", outcome.message) == message
 

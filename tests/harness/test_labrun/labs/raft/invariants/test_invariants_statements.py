@@ -5,7 +5,6 @@ import re
 import pytest
 
 from labrun.hunt.execute import execute
-from labrun.hunt.scenario import Scenario
 from labrun.run.hiding import no_output
 from support.raft_hunts import with_scenario
 from tools.correct_rafts.generator import named
@@ -19,7 +18,7 @@ def steps_in(target, name, seed=1, may_fail=False):
     Without any, the scenario must pass unless it `may_fail`, because a failure hides the steps after it.
     """
     with no_output():
-        outcome = execute(target, Scenario(name=name), seed, depth="steps")
+        outcome = execute(target, target.cases_of(target.plan.written[name])[0], seed, depth="steps")
     assert not any("internal error" in symptom for symptom in outcome.symptoms)
     steps = [each.partition(" at myraft")[0] for each in outcome.symptoms if each.startswith(("proved", "warning"))]
     assert steps or may_fail or not outcome.message

@@ -104,7 +104,7 @@ def test_wrong_description_of_the_log_is_still_found(mistake, tmp_path):
 
 def test_snapshot_that_keeps_an_item_too_many_is_still_found(tmp_path):
     edits = {"self.term_at(index), self.entries_from(index + 1))": "self.term_at(index), self.entries_from(index))"}
-    symptoms = symptoms_of(tmp_path, [Variation("keeps-one-more", edits=edits)], "passes_on_an_installed_snapshot")
+    symptoms = symptoms_of(tmp_path, [Variation("keeps-one-more", edits=edits)], "passes_on_an_installed_snapshot", 2)
     assert any("proved: snapshot moves entries" in symptom for symptom in symptoms)
 
 
