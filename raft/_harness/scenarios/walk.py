@@ -29,7 +29,7 @@ __tracebackhide__ = True
 
 POLL = 0.02  # s between two looks at the servers
 MAX_ELECTION_TIME = 4.0  # s for which `elect` and `wait_for_leader` wait
-MAX_LOST_ELECTIONS = 3  # after which `elect` gives up, because the server's log may be behind
+MAX_LOST_ELECTIONS = 2  # after which `elect` gives up, because the server's log may be behind. Few win a later one
 MAX_TIMEOUT = 1.5  # s for which `wait_for_timeout` waits. With PreVote, a lonely server's term never rises
 MAX_COMMIT_TIME = 0.5  # s for which `wait_until_applied` waits
 LAST_WAIT = 25.0  # s since the test began. Later steps do not wait, so that the checks have the rest of the time
