@@ -231,13 +231,14 @@ class ServiceSteering(Steering):
     def finish_and_check(self, *keys: str, at: int | None = None) -> None:
         """Call `finish`, read these keys and all earlier ones with a new clerk, and check the history.
 
-        With `at`, that server is elected first, and the scenario is reached only if it answers the reads.
+        With `at`, that server is then elected. The scenario is reached only if it answers the same reads.
         """
         self.finish()
         if at is None:
             self._read_and_check(keys)
             return
         if not self.leads(at):
+            self._read_and_check(keys)  # before the election can heal anything
             self.elect(at)
         state = self._state(at)
         self._read_and_check(keys)

@@ -314,6 +314,11 @@ class HeldMessage:
         if self._route.is_reply:
             self._scenario.elect(self._caller)
 
+    def watch_retries(self) -> Callable[[], bool]:
+        """Return a function that tells whether the request has been sent again since now. A reply has no retries."""
+        since = len(self._shard._requests)
+        return lambda: self._route.is_reply or self._shard._is_called(self._route, since)
+
     def lose_retries(self) -> None:
         """Drop retries again."""
         self._delays.drop_requests(self._route.callers, self._route.called, self._route.method)

@@ -37,7 +37,7 @@ HASTY = "import labrun.hunt.search\nlabrun.hunt.search.MAX_SHRINK_RUNS = 4\n"  #
 
 
 def failing_walks(target: Target, seeds: range, *, with_stalls: bool) -> Iterator[Outcome]:
-    """Yield the walks that fail, of those in which threads stall, or of the others. End at a failure that is too long."""
+    """Yield the walks that fail, of those in which threads stall, or of the others. Skip those that are too long."""
     for seed in seeds:
         walk = target.walk(seed)
         if any("cfg.stalls" in line for line in walk.lines) != with_stalls:
@@ -45,7 +45,7 @@ def failing_walks(target: Target, seeds: range, *, with_stalls: bool) -> Iterato
         with no_output():
             outcome = execute(target, walk, seed, depth="messages")
         if outcome.kind and outcome.work > MAX_WORK:
-            return
+            continue
         if outcome.kind and outcome.failed_run and outcome.failed_run.has_stalls == with_stalls:
             yield outcome
 
