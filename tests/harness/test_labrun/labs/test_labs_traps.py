@@ -12,6 +12,7 @@ from tools.traps.known_misses import KNOWN_MISSES
 from tools.traps.measuring import HARMLESS, PLANTED, measure
 
 CORRECT = lab2.CORRECT | lab3.CORRECT | lab4.CORRECT
+NEEDS_A_CLERK_WITH_A_TIMEOUT = "ignores_a_late_request_or_reply"
 SAMPLE = {(p.part, p.found_by): p for p in PLANTED.values() if not p.found_by.startswith("Test")}
 
 
@@ -137,6 +138,7 @@ def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(
         "",
         False,
     )  # it logs no shard until it can fetch all of them
+    assert results.pop(NEEDS_A_CLERK_WITH_A_TIMEOUT) == ("", False)
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
@@ -146,6 +148,8 @@ def test_group_that_logs_a_configuration_late_reaches_each_situation_and_passes(
 def test_correct_solution_reaches_each_situation_and_passes(part, design, tmp_path):
     target = finding.target_for(part, list(CORRECT[part].values())[design](tmp_path))
     results = {name: finding.run(target, name, seed=1) for name in finding.scenarios_of(target)}
+    if part != "2D":
+        assert results.pop(NEEDS_A_CLERK_WITH_A_TIMEOUT) == ("", False)
     assert {name: result for name, result in results.items() if result != ("", True)} == {}
 
 
