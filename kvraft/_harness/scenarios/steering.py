@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Sequence
 from typing import Any, cast
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
-from kvraft._harness.scenarios.catching_up import CatchingUp
+from kvraft._harness.scenarios.recovery import Recovery
 from kvraft._harness.scenarios.similar_operations import PlannedOperation, similar_pairs
 from kvraft._harness.service_group import ServiceGroup
 from labrpc.harness.cluster import TIME_LIMIT
@@ -179,7 +179,7 @@ class ServiceSteering(Steering):
 
     def _has_installed(self, server: int) -> bool:
         group = next(group for group in self._groups if server in group._numbers)
-        return group._progress.has_installed(group._instance_of(group._numbers.index(server)))
+        return group._deliveries.has_installed(group._instance_of(group._numbers.index(server)))
 
     def wait_for_save(self, server: int) -> None:
         """Wait until a server saves a changed state, as after a new entry."""
@@ -223,10 +223,10 @@ class ServiceSteering(Steering):
         self.heal()
         while self._avoided_ends:
             self._cfg._allow(self._avoided_ends.pop(), True)
-        catching_up = CatchingUp(self._cfg, {group: group.All() for group in self._groups})
+        recovery = Recovery(self._cfg, {group: group.All() for group in self._groups})
         for client, thread in self._open.items():
             self._cfg.wait_for_client(thread, client)
-        catching_up.check()
+        recovery.check()
 
     def finish_and_check(self, *keys: str, at: int | None = None) -> None:
         """Call `finish`, read these keys and all earlier ones with a new clerk, and check the history.

@@ -19,9 +19,9 @@ from collections.abc import Sequence
 from typing import Any
 
 from kvraft._harness.clerk_config import ClerkConfig, ClerkUser
-from kvraft._harness.scenarios.catching_up import CatchingUp
 from kvraft._harness.scenarios.echo import Echo
 from kvraft._harness.scenarios.raft_control import OwnRaftControl, Pause, RaftControl, StandInControl
+from kvraft._harness.scenarios.recovery import Recovery
 from kvraft._harness.scenarios.steering import ServiceSteering
 from kvraft._harness.service_group import ServiceGroup
 from labrpc.harness.wording import counted
@@ -384,11 +384,11 @@ class Walk:
 
     def _check_recovery(self) -> None:
         """Check the servers before a further operation or an election can heal one that is stuck."""
-        catching_up = CatchingUp(self._cfg, {group: self._majority(g) for g, group in enumerate(self._groups)})
+        recovery = Recovery(self._cfg, {group: self._majority(g) for g, group in enumerate(self._groups)})
         self._await_answers()
-        if not self._steering.happens(lambda: catching_up.lag() is None, SHORT_PATIENCE):
+        if not self._steering.happens(lambda: recovery.lag() is None, SHORT_PATIENCE):
             self._note_overdue("a server does not catch up")
-            catching_up.check(self._time_to_catch_up())
+            recovery.check(self._time_to_catch_up())
             self.is_overdue = False
 
     def _await_answers(self) -> None:

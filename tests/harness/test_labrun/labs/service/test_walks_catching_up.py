@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvraft._harness.progress import Progress
+from kvraft._harness.deliveries import Deliveries
 from raft.api import ApplyMsg
 from support.raft_hunts import outcomes_of
 from test_labrun.labs.service.written_walks import run_walk
@@ -52,6 +52,6 @@ def test_late_request_needs_a_clerk_that_gives_up(clerk_timeout, missed, tmp_pat
 
 
 def test_snapshot_that_a_leader_delivers_again_makes_nothing_due():
-    progress, leader = Progress(), (0, 2)
-    progress.see_delivery(leader, ApplyMsg(SnapshotValid=True, SnapshotIndex=7))
-    assert (progress.delivered(leader), progress.last_command(leader)) == (7, 0)
+    deliveries, leader = Deliveries(), (0, 2)
+    deliveries.see_delivery(leader, ApplyMsg(SnapshotValid=True, SnapshotIndex=7))
+    assert (deliveries.delivered(leader), deliveries.last_command(leader)) == (7, 0)

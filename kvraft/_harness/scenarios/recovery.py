@@ -21,7 +21,7 @@ class Lag(NamedTuple):
     entry: int
 
 
-class CatchingUp:
+class Recovery:
     """Watches some servers from now on. `servers` has the indices of each group's servers that reach each other."""
 
     def __init__(self, cfg: ClerkConfig, servers: Mapping[ServiceGroup, Collection[int]]) -> None:
@@ -41,7 +41,7 @@ class CatchingUp:
                 continue
             # A new leader commits the entries of older terms only together with one of its own. It may not even know
             # that the entries in its snapshot are committed.
-            index = min(self._last_indices[group], group._progress.last_command(group._instance_of(leader)))
+            index = min(self._last_indices[group], group._deliveries.last_command(group._instance_of(leader)))
             for i in behind:
                 if not _has_reached(group, i, index):
                     return Lag(group._numbers[i], group._numbers[leader], index)
@@ -66,7 +66,7 @@ class CatchingUp:
 
 
 def _delivered(group: ServiceGroup, i: int) -> int:
-    return group._progress.delivered(group._instance_of(i))
+    return group._deliveries.delivered(group._instance_of(i))
 
 
 def _has_reached(group: ServiceGroup, i: int, index: int) -> bool:
@@ -74,4 +74,4 @@ def _has_reached(group: ServiceGroup, i: int, index: int) -> bool:
     if _delivered(group, i) >= index:
         return True
     saved = group._saved[i]
-    return saved is not None and group._progress.covers(saved.ReadSnapshot(), index)
+    return saved is not None and group._deliveries.covers(saved.ReadSnapshot(), index)

@@ -1,10 +1,10 @@
-"""How far the servers of a group have got through the log, for the checks of hunts."""
+"""The messages that have reached the services of a group, for the checks of hunts."""
 
 from raft.api import ApplyMsg
 
 
-class Progress:
-    """The messages that the services of one group have received. An instance is a server and its incarnation."""
+class Deliveries:
+    """How far each instance of one group has got through the log. An instance is a server and its incarnation."""
 
     def __init__(self) -> None:
         self._delivered: dict[tuple[int, int], int] = {}  # by instance: the last index that its service has received
