@@ -154,8 +154,8 @@ def handles_a_retry_during_a_restart(make_config: Callable[..., Config], message
         shard.lose(blocked)
         cfg.delays.drop_replies(group, group, "AppendEntries")  # the group cannot commit its log again
         scenario.restart(*group)
-        scenario.wait_for_leader(group)
         has_retried = held.watch_retries()
+        scenario.wait_for_leader(group)
         scenario.wait_for_calls(held.senders, group)
         scenario.confirm("a retry arrives after the restart", has_retried)
         cfg.delays.stop_holding()
