@@ -178,8 +178,9 @@ class ServiceSteering(Steering):
         return any(self._persister_of(server).ReadRaftState().count(text.encode()) >= times for server in servers)
 
     def _has_installed(self, server: int) -> bool:
-        group = next(group for group in self._groups if server in group._numbers)
-        return group._deliveries.has_installed(group._instance_of(group._numbers.index(server)))
+        place, i = self._place_of(server)
+        group = cast(ServiceGroup, place)
+        return group._deliveries.has_installed(group._instance_of(i))
 
     def wait_for_save(self, server: int) -> None:
         """Wait until a server saves a changed state, as after a new entry."""

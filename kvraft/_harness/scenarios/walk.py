@@ -90,8 +90,8 @@ class Walk:
     def _lets_pass(self, message: Message) -> bool:
         for group, control in zip(self._groups, self._controls, strict=True):
             if message.sender in group._numbers and message.receiver in group._numbers:
-                assert isinstance(control, OwnRaftControl)
-                return control.lets_pass(message)
+                # The stand-in sends no messages, but a service may call its own group.
+                return not isinstance(control, OwnRaftControl) or control.lets_pass(message)
         return True
 
     # --- clients ---

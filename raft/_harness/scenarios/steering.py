@@ -263,6 +263,7 @@ class Steering:
         self.confirm(state, lambda: self._has_installed(server), MAX_SNAPSHOT_TIME)
 
     def _has_installed(self, server: int) -> bool:
+        """Each subclass knows its own services."""
         raise NotImplementedError
 
     # --- crashes ---

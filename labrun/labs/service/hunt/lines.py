@@ -10,8 +10,6 @@ from labrun.hunt.walks import call, literal, step
 
 SERVERS = 3  # in each group
 
-_BEGIN = re.compile(r"cfg\.walk\.begin\((\d+)")
-
 
 def config_line(maxraftstate: int, groups: int | None = None) -> str:
     """Return the line that makes the servers. Only part 4B has a number of groups."""
@@ -53,21 +51,17 @@ def arguments_of(line: str) -> tuple[tuple[Any, ...], dict[str, Any]]:
 
 
 class OperationLine(NamedTuple):
-    """A line that begins an operation."""
-
     client: int
-    line: str
+    method: str
+    arguments: Sequence[Any]
 
     @classmethod
     def of(cls, line: str) -> OperationLine | None:
         """Return the operation that a line begins, if any."""
-        found = _BEGIN.match(line)
-        return cls(int(found[1]), line) if found else None
-
-    @property
-    def call(self) -> Sequence[Any]:
-        """The method's name and its arguments. Evaluating them takes long, compared with the operation."""
-        return arguments_of(self.line)[0][1:]
+        if not line.startswith("cfg.walk.begin("):
+            return None
+        (client, method, *arguments), _ = arguments_of(line)
+        return cls(client, method, arguments)
 
 
 def with_client(line: str, client: int) -> str:

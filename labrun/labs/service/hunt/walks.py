@@ -69,7 +69,6 @@ class WalkSteps:
 
     paces: Sequence[float] = (0.02, 0.06, 0.15)  # s that a usual fault lasts
     first_client = 0
-    draws_invalid_operations = False  # whether the run must leave some out
     slots = 40  # a walk lasts so many times its pace
     operations = 120
     silent_share = 0.3  # of the walks
@@ -419,12 +418,10 @@ class ServiceWalks(Walks):
         """Give an operation to its client or to the next idle one. Leave it out if it is impossible now."""
         if (operation := OperationLine.of(line)) is None:
             return line
-        if self.steps_class.draws_invalid_operations and not cfg.walk.is_valid(*operation.call):
-            return ""
         clients = list(cfg.walk.clients)
         for client in sorted(clients, key=lambda client: (client - operation.client) % len(clients)):
             if cfg.walk.is_idle(client):
-                return with_client(line, client)
+                return with_client(line, client) if cfg.walk.is_valid(operation.method, *operation.arguments) else ""
         return ""
 
     def explain_numbers(self, lines: Sequence[str]) -> list[str]:

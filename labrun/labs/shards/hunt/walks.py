@@ -41,7 +41,6 @@ class ControllerSteps(WalkSteps):
     """Draws a walk of part 4A. The run leaves out the operations that are invalid at their time."""
 
     operations = 150
-    draws_invalid_operations = True
 
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
         super().__init__(rng, activity, limits)
@@ -95,9 +94,8 @@ class ShardSteps(WalkSteps):
     def __init__(self, rng: Random, activity: Activity, limits: Sequence[int]) -> None:
         super().__init__(rng, activity, limits)
         self._groups = range(rng.choice(GROUP_COUNTS))
-        self._owners = {
-            key: rng.choice(self._groups) for key in MOVING_KEYS
-        }  # unless a Join or Leave has moved the shard
+        # A Join or Leave may have given a shard another owner.
+        self._owners = {key: rng.choice(self._groups) for key in MOVING_KEYS}
         self._changes: list[ShardChange] = []
         self._running = list(self._groups)  # at the latest change
         self._gap, self._change_count = rng.choice(GAPS), rng.choice(CHANGES)
@@ -132,9 +130,8 @@ class ShardSteps(WalkSteps):
         return config_line(self._rng.choice(self._limits), len(self._groups))
 
     def _start(self) -> str:
-        return start_line(
-            self._clients, sorted(self._rng.sample(self._groups, self._rng.randint(1, len(self._groups))))
-        )
+        joining = self._rng.sample(self._groups, self._rng.randint(1, len(self._groups)))
+        return start_line(self._clients, sorted(joining))
 
     def _add_faults(self) -> None:
         for key, g in self._owners.items():

@@ -381,3 +381,17 @@ def TestHunt3A(make_config):
 """
     service = SOLUTIONS / "service_styles/one_condition.py"
     lab.run_as_given(lab.solution(source, "test_echo.py"), f"--service={service}").assert_outcomes(passed=1)
+
+
+def test_failure_that_the_run_with_a_journal_does_not_repeat_is_kept(monkeypatch):
+    def fail_only_without_a_journal(target, scenario, seed, depth="verdict"):
+        if depth == "verdict":
+            return Outcome(scenario, seed, kind=("died", "once"), message="only this once", ending="died")
+        return Outcome(scenario, seed, ending="passed")
+
+    monkeypatch.setattr("labrun.hunt.search.execute", fail_only_without_a_journal)
+    inspected = []
+    hunt = Hunt(target_for("3A", PLAIN_SERVICE), 1, Amount(scenarios=1), inspect=inspected.append)
+    hunt.try_walk()
+    assert hunt.found.first.message == "only this once"
+    assert [outcome.symptoms for outcome in inspected] == [["only this once"]]

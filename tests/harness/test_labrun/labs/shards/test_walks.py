@@ -13,7 +13,7 @@ from labrun.hunt.scenario import Scenario
 from labrun.labs.service.hunt.lines import groups_in
 from support.paths import SOLUTIONS
 from support.virtual_trials import run_or_raise
-from test_labrun.labs.service.written_walks import PLAIN_SHARDS, edited, run_walk, walk_of
+from test_labrun.labs.service.written_walks import PLAIN_SHARDS, edited, reason_for_own_raft, run_walk, walk_of
 from tools.traps import services
 from tools.traps.finding import target_for
 
@@ -187,3 +187,10 @@ def test_walks_have_two_to_five_groups_and_a_printed_one_explains_them():
     outcome = execute(target, walks[5], 1)
     assert outcome.message == ""
     assert "group 4 is gid 104, with servers 15 to 17" in as_test(target, outcome)
+
+
+def test_service_on_the_stand_in_may_call_its_own_group(tmp_path):
+    call = 'self.make_end(f"server-{self.gid}-0").Call("ShardKV.Fetch", Transfer(), Reply())'
+    edits = {QUERY: f"{call}\n                {QUERY}"}
+    outcome = run_walk(target_for("4B", services.write("4B", {}, edits, None, tmp_path)), *WITHOUT_CONTROLLER)
+    assert (outcome.message, reason_for_own_raft(outcome)) == ("", "")
