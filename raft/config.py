@@ -46,7 +46,7 @@ from labrpc.harness.stacks.leaks import LeakWarning
 from labrpc.harness.trial import Host, Makers, maker_attribute
 from labrpc.harness.without_kill import Crasher, has_kill
 from labrpc.harness.wording import counted, short_repr
-from raft._harness.differences import describe_command, describe_commands
+from raft._harness.differences import describe_applied, describe_command, describe_states
 from raft._harness.observed_raft import check_methods
 from raft._harness.raft_group import CALLERS, RaftGroup
 from raft._harness.scenarios.crashes import Crashes
@@ -109,22 +109,21 @@ class Config(shared.Config, RaftGroup):
                         )
                 if leaders:
                     leader = leaders[max(leaders)][0]
-                    self._note(f"checkOneLeader: {leader} of {states}", "result")
+                    self._note(f"checkOneLeader: {describe_states(states)}", "result")
                     check.result = f"server {leader} leads term {max(leaders)}"
                     return leader
-            self.fail(
-                "expected one leader, got none", f"connected servers said (term, leader) {states}", kind="no election"
-            )
+            self.fail("expected one leader, got none", f"GetState showed {describe_states(states)}", kind="no election")
 
     def checkTerms(self) -> int:
         """Check that all connected servers are in the same term. Return the term, or -1 if no server is connected."""
         self.check()
         with self._checks.begin("checkTerms") as check:
-            terms = {i: term for i, (term, _) in self._states().items()}
-            self._note(f"checkTerms: {terms}", "result")
-            if len(set(terms.values())) > 1:
-                self.fail("servers disagree on term", f"{terms}")
-            term = next(iter(terms.values()), -1)
+            states = self._states()
+            self._note(f"checkTerms: {describe_states(states)}", "result")
+            terms = {term for term, _ in states.values()}
+            if len(terms) > 1:
+                self.fail("servers disagree on term", f"GetState showed {describe_states(states)}")
+            term = next(iter(terms), -1)
             check.result = f"term {term}"
             return term
 
@@ -133,7 +132,7 @@ class Config(shared.Config, RaftGroup):
         self.check()
         with self._checks.begin("checkNoLeader"):
             states = self._states()
-            self._note(f"checkNoLeader: {states}", "result")
+            self._note(f"checkNoLeader: {describe_states(states)}", "result")
             for i, (term, leads) in states.items():
                 if leads:
                     self.fail(
@@ -236,11 +235,8 @@ class Config(shared.Config, RaftGroup):
         if index == -1:
             facts = f"none of the connected servers {[i for i in range(self.n) if self.connected[i]]} accepted it"
         else:
-            applied = describe_commands(self._services.applied(index))
-            facts = (
-                f"server {leader} accepted it at index {index}; "
-                f"servers that applied index {index} ({expectedServers} needed): {applied}"
-            )
+            needed = counted(expectedServers, "server")
+            facts = f"server {leader} accepted it, and {needed} must apply it; {self._applied_facts(index)}"
         self.fail(
             f"one({describe_command(cmd)}) failed to reach agreement",
             facts,
@@ -249,7 +245,7 @@ class Config(shared.Config, RaftGroup):
         )
 
     def _applied_facts(self, index: int) -> str:
-        return f"servers that applied index {index}: {describe_commands(self._services.applied(index))}"
+        return describe_applied(self._services.applied(index), index)
 
     # --- setting up and cleaning up ---
 

@@ -84,7 +84,7 @@ class Config(ServiceConfig):
         return PASSED
 
     def _describe_hang(self, operation: OpenOperation) -> str:
-        return f"the running servers {self._describe_states()}"
+        return self._describe_states()
 
     # --- checks ---
 

@@ -258,7 +258,7 @@ class Config(ClerkConfig):
     def _describe_hang(self, operation: OpenOperation) -> str:
         if not isinstance(operation, Operation):
             self._trial.hang = Hang(None, None, self.controller.numbers)
-            return f"the controller's running servers {self.controller._describe_states()}"
+            return f"in the controller, {self.controller._describe_states()}"
         now, config = self.seconds(), self._newest_config()
         gid = config.Shards[api.key2shard(operation.key)] if config else None
         owner = next((group for group in self.groups if group.gid == gid), self.controller)

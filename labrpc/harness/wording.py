@@ -127,6 +127,14 @@ def time_of(event: Timed | None) -> str:
     return "an unknown time" if event is None else f"{event.time:.3f} s"
 
 
+def by_servers(descriptions: Mapping[int, str]) -> dict[str, str]:
+    """Name the servers that share each description: {"term 2": "servers 0 and 1", "term 3": "server 2"}."""
+    servers: dict[str, list[int]] = {}
+    for server, description in descriptions.items():
+        servers.setdefault(description, []).append(server)
+    return {description: named_servers(numbers) for description, numbers in servers.items()}
+
+
 def describe_fields(fields: Mapping[str, object]) -> str:
     """Describe the fields of a request or a reply, as in "Client=7, Seq=2"."""
     if not fields:  # labgob does not send a field that has its zero value

@@ -1,23 +1,31 @@
-"""Make the excerpts of a report: the statements around its highlights, with their values."""
+"""Make the excerpts of a report: the statements around its highlights, with their values.
+
+An excerpt keeps three promises, however few of its statements fit onto a screen (labrun.report.sections):
+
+1. It contains the line in its title. That statement has the rank 0, and all others are shown only with it.
+2. It contains the condition that has decided each statement with a note, and each skipped one: their `needs`.
+3. A statement that has not run never looks as if it had. It is marked as skipped, or left out if the lab cannot tell.
+"""
 
 from __future__ import annotations
 
 import ast
-import linecache
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Literal
 
-from labrpc.harness.stacks.source_files import head_of, is_docstring
 from labrpc.harness.wording import one_line
 from labrun.explain.sanitizing import sanitize_facts
 from labrun.report.stored_finding import Excerpt, Note, Statement
+from labwatch.findings.control_flow import ControlFlow, flow_in_recording, flow_in_visit, flow_up_to
+from labwatch.source.outline import Outline, Row, outline_around
 
 if TYPE_CHECKING:
     from labwatch import Journal
     from labwatch.findings.fact import Fact
     from labwatch.findings.highlights import Highlight
     from labwatch.source import Line, Source
+    from labwatch.state.recording import Recording
     from labwatch.state.visits import Visit
 
 CONTEXT = 4  # statements before and after a line
@@ -25,63 +33,134 @@ MAX_STATEMENTS = 14  # before and after a line that stands for its function
 MAX_LINES = 6  # of one statement
 MAX_CODE = 200  # characters of a line
 MAX_NOTE = 200
-FILLER = 6  # is added to the rank of a `def`, which the title replaces, and half of it to that of a `with`
+FILLERS = {"def": 6, "with": 3, "try": 3}  # are added to the ranks of rows that say little. The title has the `def`
 
 
-def make_excerpts(highlights: Sequence[Highlight], source: Source, journal: Journal) -> tuple[Excerpt, ...]:
+def make_excerpts(
+    highlights: Sequence[Highlight], source: Source, journal: Journal, recording: Recording | None = None
+) -> tuple[Excerpt, ...]:
     """Return an excerpt for each function with highlights, unless its file cannot be read any more."""
+    outlines: dict[ast.stmt, Outline] = {}
     by_scope: dict[ast.stmt, list[Highlight]] = defaultdict(list)
     for highlight in highlights:
-        if statement := source.statement(highlight.line):
-            by_scope[_scope_of(statement, source)].append(highlight)
-    return tuple(_make_excerpt(scope, own, source, journal) for scope, own in by_scope.items())
+        if source.has_file(highlight.line.file) and (outline := outline_around(highlight.line)):
+            outline = outlines.setdefault(outline.scope, outline)
+            by_scope[outline.scope].append(_below_head(highlight, outline))
+    excerpts = []
+    for scope, own in by_scope.items():
+        flow = _flow_of(outlines[scope], own, source, recording)
+        excerpts.append(_make_excerpt(outlines[scope], own, flow, journal))
+    return tuple(excerpts)
 
 
-def _scope_of(statement: ast.stmt, source: Source) -> ast.stmt:
-    """The innermost function or class around a statement, or else the statement itself."""
-    scopes = (node for node in source.around(statement) if isinstance(node, ast.FunctionDef | ast.ClassDef))
-    return next(scopes, statement)
+def _flow_of(
+    outline: Outline, highlights: Sequence[Highlight], source: Source, recording: Recording | None
+) -> ControlFlow | None:
+    """Return what has run in the visit that an excerpt shows. If it shows none, return what has ever run, or None."""
+    with_facts = [highlight for highlight in highlights if highlight.fact]
+    if recording and with_facts and with_facts[0].fact:
+        fact = with_facts[0].fact
+        if flow := flow_in_visit(outline, fact.stack[0], fact.visit, recording):
+            return flow
+    reached = [highlight for highlight in highlights if highlight.fact or highlight.is_reached]
+    if reached:
+        return flow_up_to(outline, [outline.row_at(highlight.line.number) for highlight in reached])
+    line = highlights[0].line
+    is_recorded = recording is not None and recording.until is None and bool(recording.ran.get(line.file))
+    return flow_in_recording(outline, line, source) if is_recorded and source.functions_at(line) else None
 
 
-def _make_excerpt(scope: ast.stmt, highlights: Sequence[Highlight], source: Source, journal: Journal) -> Excerpt:
+def _make_excerpt(
+    outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
+) -> Excerpt:
     """`highlights` has the most telling one first."""
-    highlights = [_below_head(highlight, scope, source) for highlight in highlights]
     main = highlights[0].line
-    linecache.checkcache(main.file)
-    code = [line.rstrip() for line in linecache.getlines(main.file)]
-    spans = list(_spans(scope, code))
-    by_place = defaultdict(list)
-    for highlight in highlights:
-        place = max((n for n, span in enumerate(spans) if span.start <= highlight.line.number), default=0)
-        by_place[place].append(highlight)
     main_fact = next((highlight.fact for highlight in highlights if highlight.fact), None)
-    reach = MAX_STATEMENTS if any(highlight.role == "function" for highlight in highlights) else CONTEXT
-    statements = []
-    first = max(0, min(by_place) - reach)
-    for place, span in enumerate(spans[first : max(by_place) + reach + 1], first):
-        own = by_place.get(place, [])
-        ranks = (_rank_at(place - other, highlight) for other, near in by_place.items() for highlight in near)
-        rank = (
-            0
-            if highlights[0] in own
-            else min(ranks) + (0 if own else _penalty(main._replace(number=span.start), source))
-        )
-        notes = tuple(_notes(own, span, journal))
-        length = max([MAX_LINES, *(note.row + 1 for note in notes)])
-        lines = tuple(one_line(code[number - 1].expandtabs(4), MAX_CODE) for number in span[:length])
-        statements.append(Statement(span.start, lines, rank, _column(lines[0]), notes))
+    scope = outline.scope
     function = scope.name if isinstance(scope, ast.FunctionDef | ast.ClassDef) else ""
     title = f"{main} in {function}" if function else str(main)
     if main_fact:
-        title += f", {_occasion(main_fact)}"
+        title += f", {occasion_of(main_fact)}"
     return Excerpt(
         title=one_line(title, MAX_NOTE),
-        statements=tuple(statements),
+        statements=tuple(_statements(outline, highlights, flow, journal)),
         place=one_line(str(main), MAX_NOTE),
         function=one_line(function, MAX_NOTE),
         time=main_fact.time if main_fact else None,
         visit=_visit_of(highlights[0], main_fact),
     )
+
+
+def _statements(
+    outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
+) -> Iterator[Statement]:
+    by_row: dict[Row, list[Highlight]] = defaultdict(list)
+    for highlight in highlights:
+        row = outline.row_at(highlight.line.number)
+        is_input = highlight.role in ("input", "value") and not (highlight.fact or highlight.note)
+        if not (is_input and by_row and flow and flow.ran(row) is False):  # such a line has given no value
+            by_row[row].append(highlight)
+    ranks = _ranks(outline, by_row, flow)
+    deciding = (flow or ControlFlow(outline, {})).deciding
+    rows = list(ranks)
+    for row in rows:  # which grow meanwhile
+        rows += [needed for needed in deciding(row) if needed not in rows]
+
+    is_whole = True  # so far
+    for row in outline.rows:
+        if row not in rows:
+            is_whole = False
+            continue
+        own = by_row.get(row, [])
+        length = max([MAX_LINES, *(_offset(highlight.line, row.lines) + 1 for highlight in own)])
+        lines = tuple(one_line(outline.code[number - 1].expandtabs(4), MAX_CODE) for number in row.lines[:length])
+        yield Statement(
+            row.lines.start,
+            lines,
+            ranks.get(row, max(ranks.values()) + 1),
+            _column(lines[0]),
+            tuple(_notes(own, row.lines, journal)),
+            needs=tuple(needed.lines.start for needed in deciding(row)),
+            mark=_mark_of(row, flow) if flow else "",
+            is_lead=bool(own) and ranks.get(row, 0) <= 1,
+            follows_gap=not is_whole,
+        )
+        is_whole = len(lines) == len(row.lines)
+
+
+def _mark_of(row: Row, flow: ControlFlow) -> Literal["", "not run", "body not run"]:
+    is_only_keyword = row.kind in ("else", "except", "finally") and not row.has_inline_body  # its block has the marks
+    if flow.ran(row) is False and not is_only_keyword:
+        return "not run"
+    return "body not run" if row.has_inline_body and flow.entered(row) is False else ""
+
+
+def _ranks(outline: Outline, by_row: Mapping[Row, Sequence[Highlight]], flow: ControlFlow | None) -> dict[Row, int]:
+    """Rank the rows with highlights, and those around them. The row of the first highlight comes first."""
+    positions = {outline.rows.index(row): highlights for row, highlights in by_row.items()}
+    ranks = {next(iter(by_row)): 0}
+    is_whole_function = any(each.role == "function" for near in positions.values() for each in near)
+    reach = MAX_STATEMENTS if is_whole_function else CONTEXT
+    first, last = max(0, min(positions) - reach), max(positions) + reach
+    stop = max((at for at, near in positions.items() if any(each.is_reached for each in near)), default=last)
+    for position, row in enumerate(outline.rows[first : last + 1], first):
+        own = by_row.get(row, ())
+        is_marked = any(highlight.fact or highlight.note for highlight in own)
+        if flow and not is_marked and _says_nothing(row, flow, follows_stop=position > stop):
+            continue
+        rank = min(_rank_at(position - other, each) for other, near in positions.items() for each in near)
+        if not own:
+            rank += FILLERS.get(row.kind, 0)
+        if flow and not is_marked and flow.ran(row) is False and row.parent and row.parent.block[0] is not row:
+            rank += 2  # the first statement of a skipped block tells most about it
+        ranks.setdefault(row, rank)
+    return ranks
+
+
+def _says_nothing(row: Row, flow: ControlFlow, *, follows_stop: bool) -> bool:
+    """Whether a row may or may not have run, or lies beyond the line at which its thread has stopped."""
+    ran = flow.ran(row)
+    return ran is None or (not ran and (follows_stop or flow.is_beyond_end(row)))
 
 
 def _visit_of(main: Highlight, main_fact: Fact | None) -> Visit:
@@ -91,20 +170,12 @@ def _visit_of(main: Highlight, main_fact: Fact | None) -> Visit:
     return main_fact.visit[:1] if main_fact else ()
 
 
-def _below_head(highlight: Highlight, scope: ast.stmt, source: Source) -> Highlight:
+def _below_head(highlight: Highlight, outline: Outline) -> Highlight:
     """Move a highlight from a `def` to the function's first statement that does something."""
-    if highlight.line.number != scope.lineno or not isinstance(scope, ast.FunctionDef) or highlight.note:
+    if outline.row_at(highlight.line.number).kind != "def" or highlight.note or highlight.fact:
         return highlight
-    inside = (node for node in ast.walk(scope) if isinstance(node, ast.stmt) and node in source.lines)
-    numbers = (node.lineno for node in inside if not is_docstring(node) and not _penalty(source.lines[node], source))
-    return highlight._replace(line=highlight.line._replace(number=min(numbers, default=scope.lineno)))
-
-
-def _penalty(line: Line, source: Source) -> int:
-    statement = source.statement(line)
-    if statement is None or statement.lineno != line.number:  # such as `else:`
-        return 0
-    return {ast.FunctionDef: FILLER, ast.With: FILLER // 2, ast.Try: FILLER // 2}.get(type(statement), 0)
+    first = next((row for row in outline.rows if row.kind not in FILLERS), outline.rows[0])
+    return highlight._replace(line=highlight.line._replace(number=first.lines.start))
 
 
 def _rank_at(distance: int, highlight: Highlight) -> int:
@@ -115,32 +186,10 @@ def _rank_at(distance: int, highlight: Highlight) -> int:
         return 2 + 3 * abs(distance)
     if highlight.role in ("helper", "value"):
         return 1 + 3 * abs(distance)
-    if (
-        highlight.role == "line" and distance > 0 and highlight.fact and highlight.fact.has_code
-    ):  # the branch of a condition
+    is_in_branch = distance > 0 and highlight.fact is not None and highlight.fact.has_code  # of a marked condition
+    if highlight.role == "line" and is_in_branch:
         return distance
     return abs(distance) + (1 if highlight.role == "line" else 2)
-
-
-def _spans(scope: ast.stmt, code: Sequence[str]) -> Iterator[range]:
-    """Yield the line numbers of each statement without its blocks, and of lines such as `else:`."""
-    ends: dict[int, int] = {}  # by the first line
-    docstrings = set()
-    for node in ast.walk(scope):
-        if not isinstance(node, ast.stmt):
-            continue
-        parts = head_of(node) if hasattr(node, "body") else [node]
-        ends[node.lineno] = max([node.lineno, *(part.end_lineno or 0 for part in parts)])
-        if is_docstring(node):
-            docstrings.add(node.lineno)
-    number = scope.lineno
-    last = min(scope.end_lineno or 0, len(code))  # the file may have changed since the trial
-    while number <= last:
-        end = min(ends.get(number, number), last)
-        text = code[number - 1].strip()
-        if text and not text.startswith("#") and number not in docstrings:
-            yield range(number, end + 1)
-        number = end + 1
 
 
 def _column(line: str) -> int:
@@ -154,21 +203,22 @@ def _column(line: str) -> int:
     return len(line) - len(text)
 
 
-def _notes(highlights: Sequence[Highlight], span: range, journal: Journal) -> Iterator[Note]:
-    """Yield the notes of one statement, which has the lines `span`. The title has the server and the time."""
+def _offset(line: Line, numbers: range) -> int:
+    return numbers.index(line.number) if line.number in numbers else 0
 
-    def row_of(line: Line) -> int:
-        return span.index(line.number) if line.number in span else 0
 
-    rows = {highlight.fact: row_of(highlight.line) for highlight in highlights if highlight.fact}
-    for fact, row in rows.items():
+def _notes(highlights: Sequence[Highlight], numbers: range, journal: Journal) -> Iterator[Note]:
+    """Yield the notes of one statement, which has some line numbers. The title has the server and the time."""
+    offsets = {highlight.fact: _offset(highlight.line, numbers) for highlight in highlights if highlight.fact}
+    for fact, offset in offsets.items():
         whole, *texts = sanitize_facts([str(fact), *(fact.notes or [fact.text])], journal)
-        yield from (Note(one_line(text, MAX_NOTE), whole, row) for text in texts)
+        yield from (Note(one_line(text, MAX_NOTE), whole, offset) for text in texts if text)
     if noted := next((highlight for highlight in highlights if highlight.note), None):
-        yield Note(one_line(noted.note, MAX_NOTE), row=row_of(noted.line))
+        yield Note(one_line(noted.note, MAX_NOTE), row=_offset(noted.line, numbers))
 
 
-def _occasion(fact: Fact) -> str:
+def occasion_of(fact: Fact) -> str:
+    """Say where and when a fact happened, as in "on server 2 at 4.745 s"."""
     time = f"at {fact.time:.3f} s"
     owner = str(fact.owner or "").partition("'s ")[0]  # the file's name tells a server's service from its Raft
     return f"on {owner} {time}" if owner else time

@@ -5,19 +5,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labrpc.harness.wording import shown
+from labrpc.harness.wording import one_line, shown
 from labrun.explain.excerpts import make_excerpts
 from labrun.explain.sanitizing import sanitize_facts, stored
 from labrun.record import cause_of, is_harm
-from labrun.report.stored_finding import NO_FAILURE, ShownCode, StoredFinding, likely_cause
+from labrun.report.stored_finding import CALLS, NO_FAILURE, CallChain, ShownCode, StoredFinding, likely_cause
 from labrun.run.evidence import has_facts, line_at
 from labrun.run.trial_result import TrialResult
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
-from labwatch.findings.finding import Finding, no_cause, no_facts
+from labwatch.findings.finding import LAST_SET, Finding, Stack, no_cause, no_facts
 from labwatch.findings.highlights import Highlight, find_highlights, with_excerpts
 from labwatch.findings.locate import facts_of_report, locate, main_finding, most_telling_line
-from labwatch.findings.wording import quote, word, word_briefly
+from labwatch.findings.wording import code_at, quote, word, word_briefly
 from labwatch.source import Line
 
 
@@ -25,8 +25,9 @@ def store_failure(findings: Sequence[Finding], lines: Sequence[Highlight], resul
     """Return a failure with the name of its mistake, and with the facts, the code and the table of its report."""
     trial = result.model
     leading = with_excerpts(findings)
+    linked = [*leading, *(finding for finding in findings if finding.kind == LAST_SET)]
     main_line = (leading[0].blamed or leading[0].quoted) if leading else None
-    failure = _with_evidence(NO_FAILURE, facts_of_report(findings, trial), main_line, lines, trial)
+    failure = _with_evidence(NO_FAILURE, facts_of_report(findings, trial), main_line, lines, linked, trial)
 
     kind, place = "", None
     if result.error is not None and cause_of(result.error) == "died":
@@ -67,7 +68,7 @@ def store_wrong_step(finding: Finding, trial: AnyModel) -> StoredFinding:
     """Return a finding of --inspect, which has its own facts and code."""
     step = stored(finding, word(finding, trial), "inspection")
     facts = first_facts(locate(finding, trial))
-    return _with_evidence(step, facts, finding.blamed, find_highlights([finding], trial), trial)
+    return _with_evidence(step, facts, finding.blamed, find_highlights([finding], trial), [finding], trial)
 
 
 def store_race(result: TrialResult) -> tuple[StoredFinding, tuple[StoredFinding]]:
@@ -80,7 +81,7 @@ def store_race(result: TrialResult) -> tuple[StoredFinding, tuple[StoredFinding]
             continue
         action = "write" if access.is_write else "read"
         locks = " and ".join(access.locks) or "no lock"
-        lines.append(Highlight(line, note=shown(f"{action}, holding {locks}")))
+        lines.append(Highlight(line, note=shown(f"{action}, holding {locks}"), is_reached=True))
 
     field, _, _ = race.variable.partition("[")  # each trial may meet another of its elements, as in "Raft.queues[2]"
     excerpts = make_excerpts(lines, source, result.journal) if result.journal else ()
@@ -94,12 +95,19 @@ def store_race(result: TrialResult) -> tuple[StoredFinding, tuple[StoredFinding]
 
 
 def _with_evidence(
-    finding: StoredFinding, ranked: Sequence[Fact], main_line: Line | None, lines: Sequence[Highlight], trial: AnyModel
+    finding: StoredFinding,
+    ranked: Sequence[Fact],
+    main_line: Line | None,
+    lines: Sequence[Highlight],
+    findings: Sequence[Finding],
+    trial: AnyModel,
 ) -> StoredFinding:
-    """Add facts, of which `ranked` has the most telling one first, and the code of some lines."""
+    """Add the code of some lines, the stack and the notes of some findings, and facts, the most telling one first."""
     journal = trial.evidence.journal
     facts = in_order_of_time(ranked)
-    excerpts = make_excerpts(lines, trial.evidence.source, journal)
+    excerpts = make_excerpts(lines, trial.evidence.source, journal, trial.evidence.recording)
+    chain = next((_chain_of(each.stack, trial) for each in findings if each.stack), None)
+    notes = sanitize_facts((note for each in findings for note in each.notes), journal)
     loose_facts = sanitize_facts((str(fact) for fact in facts if not fact.stack), journal)
     return replace(
         finding,
@@ -107,8 +115,18 @@ def _with_evidence(
         fact_ranks=tuple(map(ranked.index, facts)),
         fact_code=tuple(shown(quote(f.stack[0], trial)) if f.stack and not f.has_code else "" for f in facts),
         code=shown(quote(main_line, trial, str(main_line))) if main_line else "",
-        shown_code=ShownCode(excerpts, loose_facts) if excerpts else None,
+        shown_code=ShownCode(excerpts, loose_facts, chain, notes) if excerpts or chain or notes else None,
     )
+
+
+def _chain_of(stack: Stack, trial: AnyModel) -> CallChain | None:
+    """A single call needs no chain, because it has an excerpt."""
+    lines = [line for line in stack.lines if line.file not in trial.evidence.references]
+    if len(lines) < 2:
+        return None
+    calls = tuple((one_line(f"{line} in {line.function}"), code_at(line)) for line in reversed(lines))
+    (values,) = sanitize_facts([stack.values], trial.evidence.journal)
+    return CallChain(f"{CALLS} that led to {stack.end}", calls, values)
 
 
 def _why_facts_are_missing(result: TrialResult) -> str:

@@ -89,7 +89,7 @@ class Written:
         """Return the docstring for a case, as a part of a sentence. It differs between the cases."""
         text = " ".join((self.function_of(case).__doc__ or "").split()).removesuffix(".")
         if case.arguments:
-            text = text.format_map(self.arguments_of(case))
+            text = text.format_map(self.arguments_of(case)).replace(f"stall before {NO_LINE}", "do not stall")
         return text[0].lower() + text[1:]
 
 

@@ -3,7 +3,7 @@
 233 | free = self.votedFor == args.CandidateId
 234 | if free and upToDate:
     |    ^ false: free = False, votedFor = -1
-235 |     reply.VoteGranted = True
+235 |     reply.VoteGranted = True  # not run
 """
 
 from __future__ import annotations
@@ -17,11 +17,13 @@ import pytest
 
 from labrun.installation.pytest_internals import highlight
 from labrun.report.sentences import short_ids
-from labrun.report.stored_finding import Excerpt, Note, Statement
+from labrun.report.stored_finding import CallChain, Excerpt, Note, Statement
 
 GUTTER = len("  233 | ")
 MIN_WIDTH = 30  # characters beside the gutter
 GAP = "  ... |"  # stands for statements that are left out
+_GLUE = "\0"  # replaces a space at which no row may end
+MAX_CALLS = 5  # rows of a chain
 _ROW = re.compile(r"(?P<gutter> *(?P<number>\d*) \| )(?P<text>.*)")
 _UNBREAKABLE = re.compile(r" (?== |-> |s\b)|(?<= =) |(?<=->) ")  # the spaces in "term = 3", "1 -> 2" and "1.5 s"
 
@@ -33,10 +35,30 @@ def excerpt_rows(excerpt: Excerpt, chosen: Collection[object], width: int) -> li
     room = max(width - GUTTER, MIN_WIDTH)
     rows: list[str] = []
     for place, statement in shown.items():
-        if rows and place - 1 not in shown:
+        if rows and (statement.follows_gap or place - 1 not in shown):
             rows.append(GAP)
         rows += _statement_rows(statement, [note for note in statement.notes if note in chosen], margin, room)
     return rows
+
+
+def chain_rows(chain: CallChain, width: int, *, with_values: bool) -> list[str]:
+    """Return a row for each call, with as much of its code as fits, and then the values in the innermost one."""
+    calls = list(chain.calls)
+    if len(calls) > MAX_CALLS:  # the first call names the thread, and the last ones have passed the value on
+        calls[1 : 2 - MAX_CALLS] = [(f"({len(calls) - MAX_CALLS + 1} more calls)", "")]
+    column = max(len(place) for place, _ in calls) + 2
+    rows = []
+    for place, code in calls:
+        row = f"{place:{column}}{code}".rstrip()
+        rows.append(row if len(row) <= width else f"{row[: max(width - 3, len(place))]}...")
+    if chain.values and with_values:
+        rows += _note_rows(chain.values, 2, width)
+    return rows
+
+
+def note_rows(note: str, width: int) -> list[str]:
+    """Return the rows of a remark below some code."""
+    return _wrap(f"note: {_with_unbreakable_spaces(note)}", width, 2)
 
 
 def _indentation(line: str) -> int:
@@ -46,24 +68,29 @@ def _indentation(line: str) -> int:
 def _statement_rows(statement: Statement, notes: Sequence[Note], margin: int, room: int) -> Iterator[str]:
     for position, line in enumerate(statement.lines):
         code = line[min(margin, _indentation(line)) :]
+        if statement.mark and position == 0:
+            code += "  " + f"# {statement.mark}".replace(" ", _GLUE)
         first, *continued = _wrap(code, room, _indentation(code) + 8)
         yield f"{statement.number + position:5} | {first}"
         yield from (f"      | {row}" for row in continued)
         column = _indentation(code) if position else statement.column - margin
         for note in notes:
             if note.row == position:
-                yield from _note_rows(note, column, room)
+                yield from (f"      | {row}" for row in _note_rows(note.text, column, room))
 
 
-def _note_rows(note: Note, column: int, room: int) -> Iterator[str]:
-    text = _UNBREAKABLE.sub("\0", short_ids(note.text))
-    for row in _wrap(f"{' ' * min(column, room // 2)}^ {text}", room, column + 2):
-        yield "      | " + row.replace("\0", " ")
+def _note_rows(text: str, column: int, room: int) -> list[str]:
+    return _wrap(f"{' ' * min(column, room // 2)}^ {_with_unbreakable_spaces(text)}", room, column + 2)
+
+
+def _with_unbreakable_spaces(text: str) -> str:
+    return _UNBREAKABLE.sub(_GLUE, short_ids(text))
 
 
 def _wrap(text: str, room: int, indentation: int) -> list[str]:
     indent = " " * min(indentation, room // 2)
-    return textwrap.wrap(text, room, subsequent_indent=indent, break_on_hyphens=False) or [""]
+    rows = [text] if len(text) <= room else textwrap.wrap(text, room, subsequent_indent=indent, break_on_hyphens=False)
+    return [row.replace(_GLUE, " ") for row in rows]
 
 
 def colour_code(text: str, config: pytest.Config) -> str:

@@ -13,9 +13,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from labrun.record import Record
-from labrun.report.code_rows import excerpt_rows
+from labrun.report.code_rows import chain_rows, excerpt_rows, note_rows
 from labrun.report.sentences import count_rows, short_ids, split_message, wrap
-from labrun.report.stored_finding import Excerpt, ShownCode, Statement, StoredFinding
+from labrun.report.stored_finding import CALLS, Excerpt, ShownCode, Statement, StoredFinding
 
 Section = tuple[str, str]  # title and text
 
@@ -23,11 +23,12 @@ FACTS = "facts"
 GROUPS = "groups"
 LIKELY_CAUSES = "likely causes"
 REMARKS = "remarks"  # in place of LIKELY_CAUSES, if no finding is linked to the failure
+NOTES = "notes"  # if they have no code to follow
 REPEAT_WITH = "repeat with"
 SIMILAR = "virtual time fails in the same way; the rest is about that run"
 LOGS = "terms in the logs"  # begins the caption of a table
 HISTORY = "how it came about"  # likewise
-_SITUATION, _TABLE = object(), object()  # parts of a report
+_SITUATION, _TABLE, _CHAIN = object(), object(), object()  # parts of a report
 _TITLE_OF_EXCERPT = re.compile(r".*\.py:\d+( in |, |$)")
 
 SEEN_IN_A_PICTURE = ("lab", "died", "paper", "duty", "deadlock")  # causes of failures
@@ -60,7 +61,7 @@ def fit_failure(record: Record, message: str, width: int, height: int) -> Screen
     chosen = report.essentials()
     for parts in report.additions():
         larger = chosen.union(parts)
-        if report.height(larger) <= height:
+        if larger != chosen and report.keeps_first_excerpt_whole(larger) and report.height(larger) <= height:
             chosen = larger
     return Screen(report.message(chosen), report.sections(chosen), report.omitted(chosen), history_of(record))
 
@@ -89,14 +90,15 @@ def explanation_of(record: Record, width: int, *, with_all_facts: bool = True) -
 def code_of(record: Record, width: int) -> list[Section]:
     """Return only the excerpts, for a warning or a picture."""
     screen = fit_failure(record.without_causes().changed(repeat="", situation=""), "", width, CODE_HEIGHT)
-    return [(title, text) for title, text in screen.sections if _TITLE_OF_EXCERPT.match(title)]
+    return [
+        (title, text) for title, text in screen.sections if _TITLE_OF_EXCERPT.match(title) or title.startswith(CALLS)
+    ]
 
 
 def is_explanation(section: Section) -> bool:
     title = section[0]
-    return title.startswith((FACTS, GROUPS, LOGS, HISTORY, LIKELY_CAUSES, REMARKS, REPEAT_WITH, SIMILAR)) or bool(
-        _TITLE_OF_EXCERPT.match(title)
-    )
+    titles = CALLS, FACTS, GROUPS, LOGS, HISTORY, LIKELY_CAUSES, NOTES, REMARKS, REPEAT_WITH, SIMILAR
+    return title.startswith(titles) or _TITLE_OF_EXCERPT.match(title) is not None
 
 
 def rows_of(sections: Sequence[Section], width: int) -> list[str]:
@@ -110,8 +112,8 @@ class _Report:
     """The parts of one failure's report. Each method lays out those that are `chosen`.
 
     A part is a cause, a statement, a note, a fact, the number of a line in the message's details, a scenario's
-    situation, or an excerpt. If an excerpt is chosen but none of its statements is, the report at most names its
-    function.
+    situation, the chain of calls, or an excerpt. If an excerpt is chosen but none of its statements is, the report at
+    most names its function.
     """
 
     def __init__(self, record: Record, message: str, width: int) -> None:
@@ -124,7 +126,7 @@ class _Report:
         self._causes = _causes(record)
         self._failure = failure = record.failure
         self._code = failure.shown_code or ShownCode(loose_facts=failure.facts)
-        self._statements = [statement for excerpt in self._code.excerpts for statement in excerpt.statements]
+        self._excerpts = [excerpt for excerpt in self._code.excerpts if excerpt.statements]
 
     def essentials(self) -> set[object]:
         """The first cause, and the first slip in the source."""
@@ -133,37 +135,42 @@ class _Report:
 
     def additions(self) -> Iterator[Sequence[object]]:
         """Yield the groups of parts that are shown together, the most important one first."""
-        ranks = {  # a later excerpt gets less context; of a few tried offsets, these showed most changed lines
-            statement: statement.rank + number**2
-            for number, excerpt in enumerate(self._code.excerpts)
-            for statement in excerpt.statements
-        }
-        statements = [each for excerpt in self._code.excerpts for each in _noted_first(excerpt.statements)]
-        mains = [_main_of(excerpt) for excerpt in self._code.excerpts if excerpt.statements]
-        statements.sort(key=lambda statement: (ranks[statement], statement not in mains))
-        yield from map(self._with_main, statements[:1])
+        first, later = self._excerpts[:1], self._excerpts[1:]
         others = _texts(cause for cause in self._record.found_by("diagnosis") if cause.is_other_mistake)
+        yield [_CHAIN]
+        yield from (_parts_for(excerpt.main, excerpt) for excerpt in first)
+        yield from ([note] for note in self._code.notes)
+        yield from (_parts_for(lead, excerpt) for excerpt in first for lead in _leads_of(excerpt))
         yield from ([cause] for cause in self._causes[1:] if cause not in others)
-        if not any(statement.notes for statement in statements):  # the fact may say how to get values
+        has_values = any(statement.notes for excerpt in self._excerpts for statement in excerpt.statements)
+        if not has_values:  # the fact may say how to get them
             yield self._facts_without_code()[:1]
-        after_mains = max((statements.index(main) + 1 for main in mains), default=0)
-        yield from map(self._with_main, statements[:after_mains])
-        yield from ([excerpt] for excerpt in self._code.excerpts)  # a name must not take the room of a main line
+        yield from (_parts_for(excerpt.main, excerpt) for excerpt in later)
+        yield from ([excerpt] for excerpt in self._excerpts)  # a name must not take the room of a main line
         yield from ([other] for other in others)
         if not self._failure.history:  # which tells the situation, too
             yield [_SITUATION]  # the scenario's name is in the title
-        yield from map(self._with_main, (each for each in statements if ranks[each] <= NEAR))
+
+        ranked = self._ranked_statements()
+        yield from (_parts_for(statement, excerpt) for rank, statement, excerpt in ranked if rank <= NEAR)
         yield [_SITUATION]
         yield [_TABLE]
-        yield from map(self._with_main, statements[after_mains:])
-        yield from ([*self._with_main(statement), *statement.notes] for statement in statements)
+        yield from (_parts_for(statement, excerpt) for _, statement, excerpt in ranked)
+        yield from ([*_parts_for(statement, excerpt), *statement.notes] for _, statement, excerpt in ranked)
         yield from (range(line + 1) for line in range(len(self._details)))
         yield from ([fact] for fact in self._facts_without_code())
 
-    def _with_main(self, statement: Statement) -> list[object]:
-        """A statement needs the main line of its excerpt, and each of the two needs its first note."""
-        main = _main_of(next(excerpt for excerpt in self._code.excerpts if statement in excerpt.statements))
-        return [main, *main.notes[:1], statement, *statement.notes[:1]]
+    def _ranked_statements(self) -> list[tuple[int, Statement, Excerpt]]:
+        """Return the statements of all excerpts, in order. A later excerpt gets less context."""
+        ranked = []
+        for number, excerpt in enumerate(self._excerpts):
+            ranked += [(statement.rank + number**2, statement, excerpt) for statement in excerpt.statements]
+        return sorted(ranked, key=lambda each: (each[0], not each[1].notes))
+
+    def keeps_first_excerpt_whole(self, chosen: Collection[object]) -> bool:
+        """Whether no later excerpt takes room while the first one lacks a statement that it is about."""
+        has_later_one = any(excerpt.main in chosen for excerpt in self._excerpts[1:])
+        return not has_later_one or all(lead in chosen for lead in _leads_of(self._excerpts[0]))
 
     def _facts_without_code(self) -> list[str]:
         """The most telling facts that no excerpt could show."""
@@ -183,12 +190,24 @@ class _Report:
         caption, table = self._failure.caption, "\n".join(self._failure.table)
         sections = [(GROUPS, "" if caption else table)]
         sections.append((_title_of_causes(record), "\n".join(self._cause_lines(chosen))))
-        for excerpt in self._code.excerpts:
-            if rows := excerpt_rows(excerpt, chosen, self._width):
-                sections.append((excerpt.title, "\n".join(rows)))
+        sections += self._code_sections(chosen)
         sections.append((caption, table if caption and _TABLE in chosen else ""))
         sections.append((FACTS, "\n".join(short_ids(fact) for fact in self._failure.facts if fact in chosen)))
         return _without_empty([*sections, (REPEAT_WITH, record.repeat)])
+
+    def _code_sections(self, chosen: Collection[object]) -> list[Section]:
+        """The chain of calls and the excerpts. The notes follow the first of these."""
+        blocks = []
+        shown = [excerpt for excerpt in self._excerpts if excerpt.main in chosen]
+        if (chain := self._code.chain) and _CHAIN in chosen:
+            innermost, _ = chain.calls[-1]
+            has_excerpt = any(innermost.startswith(f"{excerpt.place} ") for excerpt in shown)
+            blocks.append((chain.title, chain_rows(chain, self._width, with_values=not has_excerpt)))
+        blocks += [(excerpt.title, excerpt_rows(excerpt, chosen, self._width)) for excerpt in shown]
+        if notes := [row for note in self._code.notes if note in chosen for row in note_rows(note, self._width)]:
+            blocks = blocks or [(NOTES, [])]
+            blocks[0][1].extend(notes)
+        return [(title, "\n".join(rows)) for title, rows in blocks]
 
     def _cause_lines(self, chosen: Collection[object]) -> list[str]:
         """The chosen causes. A line after the first one names each of its functions whose excerpt does not fit."""
@@ -202,7 +221,8 @@ class _Report:
         return [*causes[:1], *names, *causes[1:]]
 
     def omitted(self, chosen: Collection[object]) -> list[Section]:
-        noted = {note.fact for statement in self._statements for note in statement.notes if note in chosen}
+        statements = [statement for excerpt in self._excerpts for statement in excerpt.statements]
+        noted = {note.fact for statement in statements for note in statement.notes if note in chosen}
         causes = [cause for cause in self._causes if cause not in chosen]
         facts = [fact for fact in self._failure.facts if fact not in chosen and fact not in noted]
         caption = self._failure.caption
@@ -223,13 +243,19 @@ def history_of(record: Record) -> list[Section]:
     return [(caption, "\n".join(rows))]
 
 
-def _main_of(excerpt: Excerpt) -> Statement:
-    return min(excerpt.statements, key=lambda statement: statement.rank)
+def _leads_of(excerpt: Excerpt) -> list[Statement]:
+    """Return the statements that an excerpt is about, the main one first."""
+    leads = [statement for statement in excerpt.statements if statement.is_lead]
+    return sorted([excerpt.main, *leads], key=lambda statement: (statement.rank, not statement.notes))
 
 
-def _noted_first(statements: Sequence[Statement]) -> list[Statement]:
-    """Of an excerpt's statements with equal ranks, a condition with its values needs its room before their sources."""
-    return sorted(statements, key=lambda statement: not statement.notes)
+def _parts_for(statement: Statement, excerpt: Excerpt) -> list[object]:
+    """Return all that showing a statement takes: the main statement, the first note of both, and their conditions."""
+    parts: list[object] = []
+    for each in (excerpt.main, statement):
+        parts += [each, *each.notes[:1]]
+        parts += [other for other in excerpt.statements if other.number in each.needs]
+    return parts
 
 
 def _title_of_causes(record: Record) -> str:

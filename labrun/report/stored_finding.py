@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Literal
 
 LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests print
+CALLS = "calls"  # begins the title of a CallChain
 LEAK = "LeakWarning"  # the kind of a finding about a thread that outlives Kill
 
 FoundBy = Literal[
@@ -40,16 +41,34 @@ class Statement:
     rank: int = 0  # 0 for an excerpt's main line, 1 for its other leads, and more for the statements around them
     column: int = 0  # at which the notes point
     notes: tuple[Note, ...] = ()
+    needs: tuple[int, ...] = ()  # the numbers of the statements that have decided whether it runs
+    mark: Literal["", "not run", "body not run"] = ""  # the second one is for a line like `if done: return`
+    is_lead: bool = False  # whether its excerpt is about it, so that it gets its room before a later excerpt does
+    follows_gap: bool = False  # whether its excerpt lacks the statement before it, or the end of that statement
 
 
 @dataclass(frozen=True)
 class Excerpt:
     title: str  # such as "myraft.py:234 in RequestVote, on server 2 at 4.745 s"
-    statements: tuple[Statement, ...]  # all those in a stretch of the function, without comments and docstrings
+    statements: tuple[Statement, ...]  # in the order of the source
     place: str = ""  # of its main line, such as "myraft.py:234"
     function: str = ""
     time: float | None = None  # s; when its main line ran, if the title says so
     visit: tuple[int, ...] = ()  # whose values it shows (labwatch.state.visits)
+
+    @property
+    def main(self) -> Statement:
+        """The statement with the line in the title. An excerpt in an old report may have no statements."""
+        return min(self.statements, key=lambda statement: statement.rank)
+
+
+@dataclass(frozen=True)
+class CallChain:
+    """The solution's own calls on the stack of one thread, the outermost one first."""
+
+    title: str  # such as "calls that led to the exception"
+    calls: tuple[tuple[str, str], ...]  # each as "myraft.py:234 in RequestVote", and the code of that line
+    values: str = ""  # in the innermost call
 
 
 @dataclass(frozen=True)
@@ -58,6 +77,8 @@ class ShownCode:
 
     excerpts: tuple[Excerpt, ...] = ()  # the most telling one first
     loose_facts: tuple[str, ...] = ()  # those of the record's `facts` that belong to no line
+    chain: CallChain | None = None
+    notes: tuple[str, ...] = ()  # about the chain's thread, such as the lines that have set its values
 
 
 @dataclass(frozen=True)

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import ast
-import traceback
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import Any
 from warnings import WarningMessage
 
@@ -12,6 +11,7 @@ from labrpc.harness.failures import servers_of
 from labrpc.harness.stacks.threads import describe_exception, is_of_program
 from labrun.record import cause_of, message_of
 from labwatch.source import Complaint, Line, Raised, Source
+from labwatch.source.lines import Span
 
 CAUSES_WITH_FACTS = ("lab", "died", "paper", "duty", "deadlock")
 
@@ -57,15 +57,11 @@ def describe_error(failure: BaseException, source: Source) -> Raised:
     if getattr(failure, "cause", "") == "died" and failure.__cause__ is not None:
         exception = failure.__cause__
 
-    stack = []  # without the lab's own frames, innermost last
-    for frame, number in traceback.walk_tb(exception.__traceback__):
-        if is_of_program(frame):
-            stack.append(source.line(frame.f_code.co_filename, number, frame.f_code.co_name))
-
+    frames = tuple(_frames_of(exception, source))[::-1]
     return Raised(
         describe_exception(exception),
-        stack[-1] if stack else None,
-        _responsible_caller(stack, source),
+        frames[0][0] if frames else None,
+        frames,
         message_of(failure),
         servers_of(failure),
         _stack_of_endless_loop(failure, source),
@@ -82,21 +78,14 @@ def _stack_of_endless_loop(failure: BaseException, source: Source) -> tuple[Line
     return tuple(line for line in lines if source.has_file(line.file))
 
 
-def _responsible_caller(stack: Sequence[Line], source: Source) -> Line | None:
-    """Return the line that has chosen the arguments for the innermost function of a stack.
-
-    This is the nearest caller that does more than pass its own arguments on, or else the nearest caller of all.
-    """
-    if not stack:
-        return None
-    innermost = source.functions_at(stack[-1])
-    callers = [line for line in reversed(stack) if source.functions_at(line) != innermost]
-    for caller in callers:
-        if not all(_has_one_simple_statement(function) for function in source.functions_at(caller)):
-            return caller
-    return callers[0] if callers else None
-
-
-def _has_one_simple_statement(function: ast.FunctionDef) -> bool:
-    """Whether a function's body is a single statement without a block, such as `return self.log[index]`."""
-    return len(function.body) == 1 and not hasattr(function.body[0], "body")
+def _frames_of(exception: BaseException, source: Source) -> Iterator[tuple[Line, Span]]:
+    """Yield the lines of a traceback without the lab's own, each with the expression that it was evaluating."""
+    traceback = exception.__traceback__
+    while traceback is not None:
+        code = traceback.tb_frame.f_code
+        if is_of_program(traceback.tb_frame):
+            positions = islice(code.co_positions(), max(0, traceback.tb_lasti) // 2, None)
+            first, last, column, end = next(positions, (0, 0, 0, 0))
+            span = first or 0, column or 0, last or 0, end or 0
+            yield source.line(code.co_filename, traceback.tb_lineno, code.co_name), span
+        traceback = traceback.tb_next

@@ -187,7 +187,8 @@ class SimulatedStalls:
         self.mu:` in Raft.Start"``.
         """
         chosen = None if line == NO_LINE else StallLine.from_text(line)
-        self.note(f"threads of {server} stall before {line}")
+        if chosen:
+            self.note(f"threads of server {server} stall before {line}")
         self._hold = _Hold(server, chosen)
         self._held_until = self._scheduler.now() + MAX_HOLD
         self.watch()

@@ -49,7 +49,7 @@ class TrialRecorder(Recorder):
             source,
             lambda path: is_solution(path) and path not in references,
             self.owner_of,
-            self.visits,
+            self.visit_of,
         )
 
     def begin(self, world: World) -> Journal:

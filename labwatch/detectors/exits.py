@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from labrpc.harness.stacks.threads import ThreadExit
 from labwatch.detectors.waits import ALL_DELAYS, has_stalled
 from labwatch.findings.examined_model import AnyModel
-from labwatch.findings.finding import SYMPTOM, Finding, Link, detects
+from labwatch.findings.finding import SYMPTOM, Finding, Link, Stack, detects
 from labwatch.source import Line
 
 MAX_TIME_TO_END = 2.0  # s after a crash in which the threads of the killed instance may still end
@@ -37,7 +37,7 @@ def exited_thread(trial: AnyModel) -> Iterator[Finding]:
             f"{of_server}, and the other threads went on",
             "why did it get there? To fail the test at such a line, raise an exception" if exit.code else "",
             quoted=lines[0],
-            lines=lines[1:2],
+            stack=Stack("sys.exit", lines),
             servers=[] if exit.server is None else [exit.server],
             times=[exit.time],
             link=Link.POSSIBLE if exit.code and has_ended_loop else Link.NONE,

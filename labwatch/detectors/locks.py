@@ -28,7 +28,17 @@ from labwatch.detectors.waits import (
 )
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import DEFECT, LOCK_CYCLE, LOCK_TAKEN_TWICE, SYMPTOM, Finding, Link, detects, diagnosis
+from labwatch.findings.finding import (
+    DEFECT,
+    LOCK_CYCLE,
+    LOCK_TAKEN_TWICE,
+    SYMPTOM,
+    Finding,
+    Link,
+    Stack,
+    detects,
+    diagnosis,
+)
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line, SelfDeadlock
 from labwatch.state.recording import Blockage, Wait
@@ -111,26 +121,28 @@ def _describe_self_deadlock(own: SelfDeadlock, trial: AnyModel) -> Finding:
             quoted=own.at,
             lines=[own.at, own.held_at],
         )
-    between = _calls_between(own, trial)
+    stack = _stack_of(own, trial)
+    between = stack[1 : stack.index(own.held_at)] if own.held_at in stack else []
     return Finding(
         f"{waits}, which it already holds: {own.held_at.function} took it, and is at {own.held_at}",
         places=between,
         quoted=[*between, own.held_at][0],
         lines=[own.at, own.held_at],
+        stack=Stack("the wait", [line._replace(function=line.function.rpartition(".")[2]) for line in stack]),
     )
 
 
-def _calls_between(own: SelfDeadlock, trial: AnyModel) -> list[Line]:
-    """Return the calls that lead from the function that has taken the lock to the one that waits, innermost first."""
+def _stack_of(own: SelfDeadlock, trial: AnyModel) -> list[Line]:
+    """Return the lines of a thread that waits for its own lock, innermost first."""
     source = trial.evidence.source
     for thread in trial.evidence.threads:
         # Threads that run the same function of a server have the same name, but only one of them holds the lock.
         if thread.name != own.thread or thread.awaits is None or thread.awaits.holder != thread.ident:
             continue
         places = [place for place in thread.stack if source.has_file(place.file)]
-        callers = [source.line(place.file, place.line, place.function) for place in places[1:]]
-        if own.held_at in callers:
-            return callers[: callers.index(own.held_at)]
+        stack = [source.line(place.file, place.line, place.function) for place in places]
+        if own.held_at in stack[1:]:
+            return stack
     return []
 
 

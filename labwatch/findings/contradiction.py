@@ -119,8 +119,10 @@ def _may_be_miscomputed(request: j.Sent, builder: Line, field: Variable, state: 
     Screen: wrong-number-in-a-request.
     """
     value = state.value(state.owner_of(request), field, state.position_at(request.time))
-    if isinstance(value, tuple | dict | Object):
+    if isinstance(value, tuple | dict):
         return True  # of a container such as the log, a request has only an index or a part
+    if isinstance(value, Object):  # a Log is such a container, but a role is not
+        return any(read[: len(field)] == field for read in state.code.variables_read(builder))
     if type(value) is not int:
         return False  # no request has a field such as the role
     # Small numbers are often equal by chance, so a copy also needs a line that reads the field.

@@ -6,7 +6,7 @@
             yield Finding("in 5 of 6 terms no candidate won", "are election timeouts random?")
 
 A question must not ask what the trial shows. `asking` takes its parts as `Subquestion`s, and leaves out the answered
-ones.
+ones. Nor may it presume what the trial lacks: one about a lock `rests_on` a lock (labwatch.detectors.premises).
 
 A lab runs its detectors with causes before their effects, and a diagnosis runs with the others of its family. A finding
 `explains` the kinds and families that follow from it, and a later one of these is left out.
@@ -84,6 +84,9 @@ EXCEPTION = "exception"
 ORIGIN = "origin of a value"
 """The kind of the finding with the line that has made a wrong value (labwatch.findings.origins)."""
 
+LAST_SET = "last set"
+"""The kind of the finding with the lines that have set the values of an exception, if these may be right."""
+
 LOCK_CYCLE, LOCK_TAKEN_TWICE = "lock cycle", "lock taken twice"
 """The kinds of findings about threads that wait for each other's locks, or for their own."""
 
@@ -92,6 +95,18 @@ STALLED = "stalled thread"
 
 FLOOD = "RPCs without a pause"
 """The kind of a finding that the solution keeps the machine busy with its RPCs (labrun.run.busy_machine)."""
+
+
+type Premise = Callable[[Any], object]
+"""Tells from the model of a trial whether something exists in it, such as a lock."""
+
+
+class Stack(NamedTuple):
+    """The solution's calls in one thread."""
+
+    end: str  # what they have led to, such as "the exception"
+    lines: Sequence[Line]  # innermost first
+    values: str = ""  # in the innermost call
 
 
 @dataclass(frozen=True)
@@ -105,6 +120,7 @@ class Finding:
     observation: str = ""  # true of this trial
     question: str = ""  # a guess at the mistake
     _: KW_ONLY
+    rests_on: Sequence[Premise] = ()  # the facts that the question presumes; without one of them, it is left out
     kind: str = ""  # a short name, such as "two votes"
     family: Family = DEFECT
     certainty: Certainty = "suspected"
@@ -126,6 +142,8 @@ class Finding:
     blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed
     lines: Sequence[Line | None] = ()  # further lines to show
+    stack: Stack | None = None  # of the thread that it is about
+    notes: Sequence[str] = ()  # true sentences that accuse nothing. They follow the stack
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself
     table: Sequence[Sequence[str]] = ()  # the state of the servers at the failure
     caption: str = ""  # of a table that follows the code, if it fits. A table without one precedes the causes

@@ -4,8 +4,8 @@
 2. The line is a condition that has allowed the wrong step, or has kept the missing step from happening.
 3. The line has made the wrong value.
 
-A line that only ran last, or only shows the state of a server, gets no excerpt. If no line has a reason, the report
-shows the functions that the cause names, unless they are too many to point anywhere.
+A line that only ran last, or only shows the state of a server, gets no excerpt. If no line has a reason, but the cause
+points to a single function, the report shows that function. Otherwise an empty row is better than correct code.
 
 A helper decides little by itself. So the caller of a short helper follows it at once, and so does the comparison in a
 helper that a condition calls. A line that has never run stands for the last line on the way to it.
@@ -21,11 +21,12 @@ from typing import Any, Literal, NamedTuple
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts
-from labwatch.findings.finding import EXCEPTION, ORIGIN, STALLED, Family, Finding, Link
+from labwatch.findings.finding import EXCEPTION, LAST_SET, ORIGIN, STALLED, Family, Finding, Link
 from labwatch.findings.locate import functions_of, is_helper, locate
 from labwatch.findings.same_visit import in_same_visit
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
+from labwatch.source.data_flow import assignments_before
 from labwatch.source.unreached import last_reached
 
 MAX_FUNCTIONS = 2  # besides a helper. More excerpts leave no room for the statements around their lines
@@ -43,6 +44,7 @@ class Highlight(NamedTuple):
     fact: Fact | None = None  # what happened in this line
     role: Literal["line", "function", "input", "helper", "value"] = "line"
     note: str = ""  # what is true of this line in the whole trial
+    is_reached: bool = False  # whether it is on the stack of a thread that has stopped there
 
 
 def choose_lines(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
@@ -55,12 +57,25 @@ def with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
     findings = [finding for finding in findings if finding.link is not Link.NONE]
     exceptions = [finding for finding in findings if finding.is_exception]
     context = [finding for finding in findings if finding.kind in (ORIGIN, STALLED)]
-    others = [finding for finding in findings if finding.kind not in (EXCEPTION, ORIGIN, STALLED)]
+    others = [finding for finding in findings if finding.kind not in (EXCEPTION, ORIGIN, LAST_SET, STALLED)]
     causes = [finding for finding in others if finding.observation]
+    causes.sort(key=lambda cause: not _has_evidence(cause))  # a warning of the rules may have only a sentence
     if not causes and not context:  # a finding without a sentence may still have a line, such as an endless loop
         causes = [finding for finding in others if finding.quoted or finding.facts or finding.events]
     origins = [finding for finding in context if finding.kind == ORIGIN]
-    return [*exceptions, *origins, *causes[:1], *(finding for finding in context if finding.kind == STALLED)]
+    stalls = [finding for finding in context if finding.kind == STALLED]
+    if causes and (causes[0].blamed or causes[0].family in (Family.PITFALL, Family.DEFECT)):
+        return [
+            causes[0],
+            *exceptions,
+            *origins,
+            *stalls,
+        ]  # the lab has seen the mistake, so the exception is its effect
+    return [*exceptions, *origins, *causes[:1], *stalls]
+
+
+def _has_evidence(finding: Finding) -> bool:
+    return bool(_named_lines(finding) or finding.places or finding.facts or finding.events or finding.recorded)
 
 
 def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
@@ -68,19 +83,19 @@ def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highl
     facts_by_finding = [_facts_for_marks(finding, trial) for finding in findings]
     facts = [fact for of_finding in facts_by_finding for fact in of_finding]
     candidates = _reached(_lines_with_a_reason(findings, facts_by_finding, trial), facts, trial)
-    if not candidates:
-        candidates = _reached(_named_functions(findings, trial), facts, trial)
+    candidates = candidates or _only_function(findings, trial)
     if not candidates:
         return ()
 
     first, *others = candidates
-    caller = _caller_of_helper(first.line, facts, trial)
+    # A line on a thread's stack has its callers in the chain, and has decided nothing.
+    caller = None if first.is_reached else _caller_of_helper(first.line, facts, trial)
     if caller:
         first_lines = [line for finding in findings for line in _named_lines(finding)[:1]]
         leading = [highlight for highlight in others if highlight.line in first_lines]
-        by_function = _first_functions([first, *leading, Highlight(caller), *others], MAX_FUNCTIONS + 1, trial)
+        by_function = _first_functions([first, *leading, caller, *others], MAX_FUNCTIONS + 1, trial)
     else:
-        comparisons = _comparisons_in_helpers(first.line, trial)
+        comparisons = () if first.is_reached else _comparisons_in_helpers(first.line, trial)
         by_function = _first_functions([first, *comparisons, *others], MAX_FUNCTIONS, trial)
 
     # A function that is shown anyway also gets the findings' other lines and facts.
@@ -101,7 +116,9 @@ def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highl
         inputs += _inputs_of(highlight.line, trial)
     of_first = [each for each in highlights if _function_of(each.line, trial) == _function_of(first.line, trial)]
     deciding = [each for each in of_first if each.fact and each.fact.has_code]  # conditions
-    if not any(finding.lines for finding in findings):  # otherwise the detector knows where else to look
+    if first.is_reached or not any(
+        finding.lines for finding in findings
+    ):  # otherwise the detector knows where else to look
         deciding += of_first[:1]
     chosen = *highlights, *_deciding_values(deciding, trial), *inputs
     return tuple(highlight for highlight in chosen if highlight.line.file not in trial.evidence.references)
@@ -148,7 +165,10 @@ def _lines_with_a_reason(
     for finding, facts in zip(findings, facts_by_finding, strict=True):
         fact_at = {fact.stack[0].location: fact for fact in reversed(facts)}
         lines = list(dict.fromkeys(_named_lines(finding)))[:MAX_FUNCTIONS]  # further ones only show the way there
-        highlights = [Highlight(line, fact_at.get(line.location)) for line in lines]
+        on_stack = {line.location for line in finding.stack.lines} if finding.stack else set()
+        highlights = [
+            Highlight(line, fact_at.get(line.location), is_reached=line.location in on_stack) for line in lines
+        ]
         highlights += [Highlight(fact.stack[0], fact) for fact in _deciding_facts(finding, facts)]
         by_finding.append(highlights)
     for highlights in by_finding:
@@ -177,12 +197,10 @@ def _deciding_facts(finding: Finding, facts: Sequence[Fact]) -> list[Fact]:
     return [*conditions, *facts[:1]]
 
 
-def _named_functions(findings: Sequence[Finding], trial: AnyModel) -> Iterator[Highlight]:
-    """Yield the functions that the first cause names, if the report has room for all of them."""
-    for finding in findings:
-        lines = functions_of(finding, trial) if finding.observation else []
-        if len(lines) <= MAX_FUNCTIONS:
-            yield from (Highlight(line, role="function") for line in lines)
+def _only_function(findings: Sequence[Finding], trial: AnyModel) -> list[Highlight]:
+    """If the first cause names one function, return it. Several would only be guesses. Screen: service-Append."""
+    lines = [line for finding in findings if finding.observation for line in functions_of(finding, trial)]
+    return [Highlight(lines[0], role="function")] if len(lines) == 1 else []
 
 
 # --- lines that have never run ---
@@ -196,18 +214,14 @@ def _reached(highlights: Iterator[Highlight], facts: Sequence[Fact], trial: AnyM
             continue
         if trial.state is None or not _has_never_run(highlight, trial.state):
             reached.append(highlight)
-        elif highlight.role == "function" and trial.state.source.function_has_run(highlight.line):
-            # The line only stands for its function, so another line of that function will do.
-            if line := last_reached(highlight.line, trial.state.source, trial.code):
-                reached.append(highlight._replace(line=line))
-        elif highlight.role == "line" or not reached:  # a function that has never run is only a last resort
+        else:
             reached += _way_to_line_that_never_ran(highlight.line, facts, trial, trial.state)
     return reached
 
 
 def _has_never_run(highlight: Highlight, state: StateIndex[Any]) -> bool:
     """Whether a recording shows that a line has never run. It knows only about the lines in functions."""
-    if highlight.fact:
+    if highlight.fact or highlight.is_reached:
         return False
     return bool(state.source.functions_at(highlight.line)) and not state.source.has_run(highlight.line)
 
@@ -244,19 +258,21 @@ def _last_fact_at(line: Line, facts: Sequence[Fact], state: StateIndex[Any]) -> 
 # --- the code that has decided for the first line ---
 
 
-def _caller_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> Line | None:
+def _caller_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> Highlight | None:
     """If a fact happened in a line of a helper, return the nearest caller that is no helper, or else the outermost one.
 
     Screen: raft-Start.
     """
-    stacks = [fact.stack for fact in facts if fact.stack[0].location == line.location]
-    if not stacks or not is_helper(line, trial):
+    fact = next((fact for fact in facts if fact.stack[0].location == line.location), None)
+    if fact is None or trial.state is None or not is_helper(line, trial):
         return None
-    callers = [caller for caller in stacks[0] if _function_of(caller, trial) != _function_of(line, trial)]
-    for caller in callers:
-        if not is_helper(caller, trial):
-            return caller
-    return callers[-1] if callers else None
+    callers = [caller for caller in fact.stack if _function_of(caller, trial) != _function_of(line, trial)]
+    if not callers:
+        return None
+    caller = next((each for each in callers if not is_helper(each, trial)), callers[-1])
+    visit = trial.state.recording.traces.visit_of_caller(line, fact.visit, caller)
+    stack = fact.stack[fact.stack.index(caller) :]
+    return Highlight(caller, Fact(fact.time, fact.owner, "", stack, visit=visit))  # without a text, it gets no note
 
 
 def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:
@@ -303,15 +319,17 @@ def _of_one_visit(highlights: Sequence[Highlight], trial: AnyModel) -> list[High
 def _deciding_values(highlights: Sequence[Highlight], trial: AnyModel) -> Iterator[Highlight]:
     """Yield the lines that compute the local variables which some highlights read.
 
-    A line that only copies a value says no more than the value in the note does.
+    A line that only copies a value says no more than the note does, unless it replaces an earlier value.
     Screen: vote-with-a-local-variable.
     """
     for highlight in highlights:
         if highlight.role != "line":
             continue
-        for assignment in trial.code.local_sources(highlight.line).values():
+        for name, assignment in trial.code.local_sources(highlight.line).items():
             is_in_function = _function_of(assignment, trial) == _function_of(highlight.line, trial)
-            if is_in_function and assignment.number < highlight.line.number and _has_node(assignment, OPERATORS, trial):
+            if not is_in_function or assignment.number >= highlight.line.number:
+                continue
+            if _has_node(assignment, OPERATORS, trial) or assignments_before(assignment, name, trial.evidence.source):
                 yield Highlight(assignment, role="value")
 
 

@@ -179,13 +179,16 @@ def _stands_still(variable: Variable, condition: Fact, state: StateIndex[Any]) -
 
 
 def is_helper(line: Line, trial: AnyModel) -> bool:
-    """Whether the innermost function around a line has at most MAX_HELPER statements, including nested ones."""
+    return size_of_function(line, trial) <= MAX_HELPER
+
+
+def size_of_function(line: Line, trial: AnyModel) -> int:
+    """Count the statements of the innermost function around a line, including nested ones."""
     functions = trial.evidence.source.functions_at(line)
     if not functions:
-        return True
+        return 0
     statements = [node for node in ast.walk(functions[0]) if isinstance(node, ast.stmt) and not is_docstring(node)]
-    statements.remove(functions[0])  # the `def` itself
-    return len(statements) <= MAX_HELPER
+    return len(statements) - 1  # without the `def` itself
 
 
 def _in_functions_that_ran(lines: Iterable[Line | None], trial: AnyModel) -> list[Line]:

@@ -23,7 +23,8 @@ def word(finding: Finding, trial: AnyModel, without: Container[tuple[str, str]] 
 
     `without` has the files and names of functions to leave out.
     """
-    phrases = (*finding.preamble, finding.observation, finding.question)
+    has_its_facts = all(premise(trial) for premise in finding.rests_on)
+    phrases = (*finding.preamble, finding.observation, finding.question if has_its_facts else "")
     text = ": ".join(phrase for phrase in phrases if phrase)
 
     # A blamed line explains the failure only if it has run. A slip is only a remark, which claims no such thing.
@@ -63,6 +64,9 @@ def quote(line: Line, trial: AnyModel, place: str = "") -> str:
     """Return the code of a line behind its place, which by default is its number."""
     if not trial.evidence.source.has_file(line.file):  # an isolated server may name any file
         return ""
+    return f"{place or line.number} | {code_at(line)}"
+
+
+def code_at(line: Line, limit: int = MAX_CODE) -> str:
     linecache.checkcache(line.file)
-    code = linecache.getline(line.file, line.number).strip()
-    return f"{place or line.number} | {one_line(code, MAX_CODE)}"
+    return one_line(linecache.getline(line.file, line.number).strip(), limit)

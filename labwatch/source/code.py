@@ -9,16 +9,13 @@ from itertools import pairwise
 from labrpc.harness.stacks.source_files import blocks_of, head_of, name_of
 from labwatch.messages import plainly
 from labwatch.source.index import Source
-from labwatch.source.lines import Line
+from labwatch.source.lines import Line, Span
 
 Variable = tuple[str, ...]
 """The attributes on the way to a value, without indices and keys: ("peers", "next") for `self.peers[i].next`."""
 
 Guard = tuple[Line, bool]
 """An `if` or a `while`, and the outcome that its condition must have; or a `for`, which must have an item."""
-
-Span = tuple[int, int, int, int]
-"""The line and column at which an expression begins, and at which it ends."""
 
 CHANGING_METHODS = {
     "add", "append", "appendleft", "clear", "difference_update", "discard", "extend", "extendleft", "insert",
@@ -41,8 +38,20 @@ class Code:
 
     def __init__(self, source: Source, changed: Collection[Variable] = ()) -> None:
         self._source, self._lines, self._statement = source, source.lines, source.statement
-        fields = {variable[0] for variable in changed if variable}
-        self._inner = {each[-1]: each for each in changed if len(each) > 1 and each[-1] not in fields}
+        self._fields = {variable[0] for variable in changed if variable}
+        self._inner = {each[-1]: each for each in changed if len(each) > 1 and each[-1] not in self._fields}
+
+    def field_for(self, attributes: Variable) -> Variable:
+        """Return the server's variable that some attributes of `self` mean, also in the server's other objects.
+
+        In a class Log, `self.base` is ("log", "base"). In a class Leader, `self.raft.term` is ("term",).
+        """
+        for position, name in enumerate(attributes):
+            if name in self._fields:
+                return attributes[position:]
+            if name in self._inner:
+                return (*self._inner[name], *attributes[position + 1 :])
+        return attributes
 
     def condition(self, line: Line) -> str:
         """The condition of the `if`, `while` or `wait_for` on a line, without `self.`; "" if the line is unknown."""

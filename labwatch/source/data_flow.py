@@ -16,6 +16,19 @@ def nodes_at(line: Line, source: Source) -> list[ast.AST]:
     return [node for part in head_of(statement) for node in ast.walk(part)] if statement else []
 
 
+def operands_in(expression: ast.AST) -> list[ast.expr]:
+    """Return the variables and fields that an expression reads: `self.log` and `i` for `self.log[i].term`."""
+    inner = expression
+    while isinstance(inner, ast.Attribute):
+        inner = inner.value
+    if isinstance(inner, ast.Name) and isinstance(expression, ast.expr):
+        return [] if name_of(expression) == "self" else [expression]
+    parts = list(ast.iter_child_nodes(expression))
+    if isinstance(expression, ast.Call):  # the function is no operand, but the object of a method is one
+        parts[:1] = [expression.func.value] if isinstance(expression.func, ast.Attribute) else []
+    return [operand for part in parts for operand in operands_in(part)]
+
+
 def parameters_of(function: ast.FunctionDef) -> list[str]:
     """Return the names of the parameters for which a caller passes arguments."""
     return [parameter.arg for parameter in function.args.args if parameter.arg != "self"]

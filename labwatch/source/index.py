@@ -100,8 +100,8 @@ class Source:
     def functions_around(self, node: ast.AST) -> list[ast.FunctionDef]:
         return [each for each in self.around(node) if isinstance(each, ast.FunctionDef)]
 
-    def statement(self, line: Line) -> ast.stmt | None:
-        return self._files[line.file].statement_at(line.number) if line.file in self._files else None
+    def statement(self, line: Line, column: int = 0) -> ast.stmt | None:
+        return self._files[line.file].statement_at(line.number, column) if line.file in self._files else None
 
     def functions_at(self, line: Line) -> list[ast.FunctionDef]:
         """Return the functions around a line, innermost first."""
@@ -166,9 +166,9 @@ class Source:
         statement = next(each for each in self.around(node) if isinstance(each, ast.stmt))
         return first_statement(statement) if isinstance(node, ast.FunctionDef) else statement
 
-    def has_run(self, line: Line) -> bool:
+    def has_run(self, line: Line, column: int = 0) -> bool:
         """Whether a line is known to have run in the trial. Only then may a message blame it as a fact."""
-        statement = self.whole.statement(line)
+        statement = self.whole.statement(line, column)
         return statement is not None and self.whole._statement_of(statement) in self.whole._known_to_have_run
 
     def function_has_run(self, line: Line) -> bool:

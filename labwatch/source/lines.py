@@ -7,6 +7,9 @@ from typing import NamedTuple
 
 from labrpc.harness.wording import joined
 
+Span = tuple[int, int, int, int]
+"""The line and column at which an expression begins, and at which it ends."""
+
 
 class Line(NamedTuple):
     """A line of a solution, and the name of the function that contains it. Source.line makes one."""
@@ -53,11 +56,11 @@ class Complaint(NamedTuple):
 
 
 class Raised(NamedTuple):
-    """The exception that ended a trial: its class and text, the solution's innermost line, and its caller."""
+    """The exception that ended a trial: its class and text, and the program's innermost line."""
 
     text: str
     line: Line | None
-    caller: Line | None = None
+    frames: tuple[tuple[Line, Span], ...] = ()  # of the program, innermost first, each with its running expression
     message: str = ""  # as in the trial's record
     servers: tuple[int, ...] = ()  # that a check of the lab has failed for
     spinning: tuple[Line, ...] = ()  # the stack of a thread that has computed for too long, innermost first

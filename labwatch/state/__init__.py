@@ -9,6 +9,7 @@ be repeated exactly, so the lab repeats a failed one with a recording. Options s
     tracked_objects    mirrors all objects that a server's fields lead to, and finds what has changed in one of them
     inspection         reads an object without running its code
     critical_sections  finds the changes that a thread made while it held one lock
+    visits, traces     number the calls and the rounds of loops, and note which statements have run in each
     recording, values  the result, and the copies of values in it
 
 A hook does not say what has changed. It only names an object that may have changed, as after `log.append(entry)`. The

@@ -22,7 +22,8 @@ from typing import Any, cast
 
 from labwatch import journal as j
 from labwatch.source import Line, Source
-from labwatch.source.code import Code, Span
+from labwatch.source.code import Code
+from labwatch.source.lines import Span
 from labwatch.state.critical_sections import CriticalSections
 from labwatch.state.inspection import Inspector
 from labwatch.state.instrument import LOOKUP, PREFIX, statement_hook
@@ -38,9 +39,10 @@ from labwatch.state.recording import (
     RecordedObject,
     Recording,
 )
+from labwatch.state.traces import NEW_FLAGS
 from labwatch.state.tracked_objects import Node, Place, TrackedObjects
 from labwatch.state.values import Opaque, Value, value_text
-from labwatch.state.visits import Visits, hook_name
+from labwatch.state.visits import Visit, Visits, hook_name
 
 __tracebackhide__ = True
 
@@ -81,7 +83,7 @@ class Recorder:
     def __init__(self, source: Source, since: float = 0.0, until: float | None = None) -> None:
         self.recording = Recording(since, until)
         self.sections = CriticalSections(self.recording, self._origin)  # to which the caller reports the locks
-        self.visits = Visits()
+        self._visits = Visits()
         self._modules: set[str] = set()  # the solution's, by name
         self._source = source
         code = Code(source)
@@ -95,6 +97,7 @@ class Recorder:
         self._starts: dict[int, j.Start] = {}  # by thread: the server that it has started last
         self._new_clients: dict[int, int] = {}  # by thread: the client that has got ends, and has not been made yet
         self._running: dict[Owner, object] = {}  # the object of each owner that has not crashed
+        self._killed: dict[tuple[int, type], Owner] = {}  # by the id and the class of its object, which may be gone
         self._is_on = since <= 0
         self._next_switch = since if since > 0 else until or math.inf  # when the recording begins, and then ends
         # By thread: the owners whose entry points are running, each with the `method` of `following`. This is a stack,
@@ -121,7 +124,8 @@ class Recorder:
         self._modules.add(module.__name__)
         hooks = {name: getattr(self, f"_{name}") for name in _HOOKS}
         hooks |= {"Exception": Exception, statement_hook(path): self.recording.ran.setdefault(path, set()).add}
-        return {PREFIX + name: hook for name, hook in hooks.items()} | {hook_name(path): self.visits.hook()}
+        hooks = {PREFIX + name: hook for name, hook in hooks.items()}
+        return hooks | {hook_name(path): self._visits.hook(), NEW_FLAGS: bytearray}
 
     def following(
         self, part: Part, make: Callable[..., Any], method: str = "", before: BeforeMake | None = None
@@ -196,6 +200,11 @@ class Recorder:
         """The running server or client whose fields lead to an object."""
         return _owner_of(self._nodes.get(id(value)))
 
+    def visit_of(self, frame: FrameType) -> Visit:
+        """Return the current visit of a frame of the solution, and keep its trace and those of its callers."""
+        self.recording.traces.keep(self._frames_from(frame), self._visits, self._line)
+        return self._visits.of(frame)
+
     def finish(self, error: BaseException | None) -> Recording:
         """End the recording. `error` is the solution's exception, if one has ended the trial."""
         self._stop()
@@ -257,10 +266,13 @@ class Recorder:
         if self._is_on and isinstance(event, j.Failed | j.Crash | j.End):
             for owner in list(self._running):
                 self._refresh(owner)
+        if isinstance(event, j.End):
+            self.recording.traces.freeze()
         if event.time > self._next_switch or isinstance(event, j.End):
             self._stop()
         elif isinstance(event, j.Crash):
             for owner in [o for o in self._running if o.server == event.server and not o.is_client]:
+                self._killed[id(self._running[owner]), type(self._running[owner])] = owner
                 self._unfollow(owner)
         elif self._is_on and isinstance(event, _EVENTS_WITH_ORIGIN):
             self.recording.origins[self._journal.count] = self._origin()
@@ -350,7 +362,7 @@ class Recorder:
             return None
         self._refresh(owner, line)
         moment = self._now(), self._journal.count, self._thread()[1]
-        return Branch(owner, *moment, line, outcome, len(self.recording.changes), operands, self.visits.of(frame))
+        return Branch(owner, *moment, line, outcome, len(self.recording.changes), operands, self.visit_of(frame))
 
     @_guarded
     def _compare(self, node: Node, name: str | None, appended: bool = False, parts_too: bool = False) -> None:
@@ -391,10 +403,18 @@ class Recorder:
             self._refresh(owner, *lines)
         _attributes_of_error(error)[_RAISE] = Raise(
             owner,
-            self._origin()._replace(stack=tuple(lines), visit=self.visits.of(frames[0])),
+            self._origin()._replace(stack=tuple(lines), visit=self.visit_of(frames[0])),
             len(self.recording.changes),
             tuple({name: self._copy_variable(value) for name, value in names.items()} for names in variables),
+            owner or self._unfollowed_owner(variables),
         )
+
+    def _unfollowed_owner(self, variables: list[dict[str, Any]]) -> Owner | None:
+        """Return the owner that the running thread is making, or the killed one that it has in a variable."""
+        if making := self._making.get(self._thread()[1]):
+            return making[-1][0]
+        values = (value for names in variables for value in names.values())
+        return next(filter(None, (self._killed.get((id(value), type(value))) for value in values)), None)
 
     def _copy_variable(self, value: object) -> Value:
         node = self._nodes.get(id(value))
@@ -422,15 +442,17 @@ class Recorder:
         frames = [] if self._is_copying or self._is_refreshing else list(self._frames())
         if len(frames) > 1 and self._is_in_setter(self._line(frames[0])):
             del frames[0]
-        visit = self.visits.of(frames[0]) if frames else ()
+        visit = self.visit_of(frames[0]) if frames else ()
         return Origin(self._now(), self._journal.count, *self._thread(), tuple(map(self._line, frames)), visit)
 
     def _now(self) -> float:
         return self._clock() - self._journal.origin
 
     def _frames(self) -> Iterator[FrameType]:
-        """Yield the running thread's innermost frames in the solution, without the wrappers of decorators."""
-        frame: FrameType | None = sys._getframe(1)
+        return self._frames_from(sys._getframe(1))
+
+    def _frames_from(self, frame: FrameType | None) -> Iterator[FrameType]:
+        """Yield a thread's innermost frames in the solution, without the wrappers of decorators."""
         left = MAX_STACK
         while frame is not None and left:
             code = frame.f_code

@@ -10,6 +10,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
+from labrpc.harness.declared_fields import as_declared
 from labrpc.harness.wording import describe_fields, one_line
 from labwatch import journal as j
 from labwatch.messages import decoded
@@ -117,7 +118,9 @@ def fields_of_reply(call: Call) -> str:
     """List the fields of the reply, as in "(Ok=True)". Return "" if the handler has not returned one."""
     if call.ended is None or call.ended.reply is None:
         return ""
-    return _in_brackets(decoded(call.ended.reply, call.sent.request.reply_type))
+    cls = call.sent.request.reply_type
+    reply = decoded(call.ended.reply, cls)
+    return _in_brackets(as_declared(reply, cls) if type(reply) is dict else reply)
 
 
 def microseconds(seconds: float) -> int:

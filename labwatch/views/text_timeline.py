@@ -11,7 +11,7 @@
       0.411 |votes for 1 in term 1   |                          |votes for 1 in term 1
       0.412 |                        |LEADER of term 1,         |
             |                        |  heartbeat -> 0: ok      |
-      1.020 -- checkOneLeader: 1 of {0: (1, False), 1: (1, True), 2: (1, False)}
+      1.020 -- checkOneLeader: servers 0 and 2 in term 1; server 1 as leader of term 1
       1.020 |                        :CUT OFF                   |
 
 The character at the left of a column is `|` while the server is connected, `:` while it is disconnected, and a space

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from labrpc.harness.wording import short_repr
+from labrpc.harness.wording import by_servers, joined, short_repr
 
 CONTEXT = 40  # characters on each side of a difference
 NEIGHBOURS = 3  # entries on each side of an index
@@ -16,9 +16,17 @@ def describe_command(value: Any) -> str:
     return "<nil>" if value is None else short_repr(value, str)
 
 
-def describe_commands(commands: Mapping[int, Any]) -> str:
-    """Return commands by server or by index as a dict prints, with long commands shortened."""
-    return f"{{{', '.join(f'{key}: {short_repr(command)}' for key, command in commands.items())}}}"
+def describe_states(states: Mapping[int, tuple[int, bool]]) -> str:
+    """Describe the servers' answers to GetState: "servers 0 and 1 in term 2; server 2 as leader of term 2"."""
+    roles = {i: f"as leader of term {term}" if leads else f"in term {term}" for i, (term, leads) in states.items()}
+    return "; ".join(f"{servers} {role}" for role, servers in by_servers(roles).items()) or "no server"
+
+
+def describe_applied(commands: Mapping[int, Any], index: int) -> str:
+    """Say which command each server has applied at an index."""
+    by_command = by_servers({i: short_repr(command) for i, command in commands.items()})
+    applied = joined(f"{servers} had applied {command}" for command, servers in by_command.items())
+    return f"at index {index}, {applied or 'no server had applied a command'}"
 
 
 def around_index(log: Mapping[int, Any], index: int) -> str:
@@ -26,7 +34,7 @@ def around_index(log: Mapping[int, Any], index: int) -> str:
     near = {i: log[i] for i in range(index - NEIGHBOURS, index + NEIGHBOURS + 1) if i in log}
     before = "..., " if any(i < index - NEIGHBOURS for i in log) else ""
     after = ", ..." if any(i > index + NEIGHBOURS for i in log) else ""
-    return f"{{{before}{describe_commands(near)[1:-1]}{after}}}"
+    return before + ", ".join(f"entry {i} = {short_repr(command)}" for i, command in near.items()) + after
 
 
 def around_difference(one: str, other: str) -> tuple[str, str]:

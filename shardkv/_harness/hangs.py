@@ -10,6 +10,7 @@ from typing import NamedTuple
 import labgob
 from kvraft._harness.clerk_calls import ClerkCall
 from kvraft._harness.operation import Operation
+from labrpc.harness.declared_fields import as_declared
 from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.wording import counted, describe_fields, named_servers, short_repr
 from shardkv._harness.groups import ShardGroup
@@ -73,7 +74,7 @@ def _describe_answer(call: ClerkCall) -> str:
     except labgob.LabgobError:
         fields = None
     if fields and isinstance(fields, dict):
-        return f"answered {short_repr(describe_fields(fields), str)}"
+        return f"answered {short_repr(describe_fields(as_declared(fields, call.request.reply_type)), str)}"
     return "sent an empty reply"
 
 

@@ -28,7 +28,9 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, cast
 
 import labgob
+from labrpc import Request
 from labrpc.harness.command_summary import MAX_SHOWN
+from labrpc.harness.declared_fields import as_declared
 from labrpc.harness.stacks.source_files import name_of
 from labrun.labs.raft.apply_channel import explain_message, lines_that_use_channel, receipts_in
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
@@ -48,7 +50,7 @@ if TYPE_CHECKING:
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
 MIN_SIMILARITY = 0.5  # the share of a request's fields that its command must have
-REFUSAL = re.compile(r"wrong|not.?(ready|leader)|time.?out|retry|^err(?!.?no.?key)", re.IGNORECASE)
+REFUSAL = re.compile(r"wrong|not.?(ready|leader)|time.?out|retry|(^|\.)err(?!.?no.?key)", re.IGNORECASE)
 
 AnyOperation = Any
 """An operation of any clerk. All have `kind`, `client`, `called`, `returned` and `as_call`."""
@@ -327,11 +329,24 @@ def fields_of(message: bytes | None) -> dict[str, Any]:
     return {}
 
 
-def looks_refused(reply: bytes | None) -> bool:
+def reply_of(call: Call | ClerkCall) -> dict[str, Any]:
+    """Like `fields_of`, for the reply of a Call, and with the names of its enums."""
+    request, reply = _exchange_of(call)
+    return as_declared(fields_of(reply), request.reply_type)
+
+
+def _exchange_of(call: Call | ClerkCall) -> tuple[Request, bytes | None]:
+    if isinstance(call, Call):
+        return call.sent.request, call.ended.reply if call.ended else None
+    return call.request, call.reply
+
+
+def looks_refused(call: Call | ClerkCall) -> bool:
     """Whether a Call got no reply, or one with an error in the words of the skeletons or in similar ones."""
+    _, reply = _exchange_of(call)
     if reply is None:
         return True
-    for name, value in fields_of(reply).items():
+    for name, value in reply_of(call).items():
         text = name if value is True else value  # such as WrongLeader=True, or Err="ErrWrongLeader"
         if "." not in name and isinstance(text, str) and REFUSAL.search(text):
             return True

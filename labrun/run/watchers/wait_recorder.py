@@ -13,7 +13,7 @@ from labrpc.harness.stacks.threads import Stacks, function_of
 from labsim.scheduler.wait_sampler import Blocked
 from labwatch.source import Line, Source
 from labwatch.state.recording import Blockage, Owner, Recording, Wait
-from labwatch.state.visits import Visits
+from labwatch.state.visits import Visit
 
 MIN_WAIT = 0.05  # s; shorter waits matter only if the thread keeps others waiting
 MIN_TIMED_WAIT = 0.2  # s; a loop with a shorter timeout polls
@@ -32,12 +32,12 @@ class WaitRecorder:
         source: Source,
         is_solution: Callable[[str], bool],
         owner_of: Callable[[object], Owner | None],
-        visits: Visits,
+        visit_of: Callable[[FrameType], Visit],
     ) -> None:
         self._waits = recording.waits
         self._source = source
         self._owner_of = owner_of
-        self._visits = visits
+        self._visit_of = visit_of
         self._is_solution = functools.cache(is_solution)
         self._known: dict[Blocked, Wait | None] = {}  # None for a wait that does not matter
         self._blockages: dict[object, Blockage] = {}  # that last, by the oldest waiter, the holder and its lines
@@ -80,7 +80,7 @@ class WaitRecorder:
         stack = tuple(self._source.line(f.f_code.co_filename, f.f_lineno, function_of(f).split(".")[-1]) for f in own)
         name = f"{owner} {stack[-1].function}" if owner else thread.name
         text = self._called_text(own[0], stack[0])
-        visit = self._visits.of(own[0])
+        visit = self._visit_of(own[0])
         return Wait(name, stack, call, text, owner, blocked.since - self._origin, blocked.is_timed, visit)
 
     def _split(self, frame: FrameType | None) -> tuple[list[FrameType], FrameType | None]:

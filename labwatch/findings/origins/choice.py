@@ -6,15 +6,15 @@ from collections.abc import Iterator, Sequence
 
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import Family, Finding
-from labwatch.findings.origins.offending import origin_of_exception
+from labwatch.findings.origins.offending import last_set, origin_of_exception
 
 
 def find_origin(trial: AnyModel, linked: Sequence[Finding]) -> Iterator[Finding]:
     """Yield the origin of a failure, given its linked findings. There is none if a cause has that line itself."""
     cause = next((finding for finding in linked if finding.observation), None)
-    if cause and cause.family in (Family.PITFALL, Family.DEFECT):
+    if cause and cause.family in (Family.PITFALL, Family.DEFECT):  # it knows more than where a value was stored
         return
-    origin = origin_of_exception(trial, has_cause=cause is not None)
+    origin = origin_of_exception(trial) or last_set(trial)
     if origin is None:
         return
 

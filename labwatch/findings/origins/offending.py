@@ -1,53 +1,58 @@
-"""Find the origin of the value that has made a line of the solution raise an exception.
+"""Find the lines that have set the values with which a line of the solution has raised an exception.
 
 For example, `self.log[args.PrevLogIndex]` raises IndexError, because the index is -12:
 
-1. `_suspects` chooses the expression: `args.PrevLogIndex`.
+1. The suspect is `args.PrevLogIndex` (labwatch.findings.origins.failing_calls).
 2. A Follower (labwatch.findings.origins.trail) follows it back, and yields *trails*. One has two steps: the line that
    has sent PrevLogIndex, and before that `self.nextIndex[peer] -= 7`.
-3. `_steps_of_value` keeps the steps of a trail while their value *offends*. The longest result becomes the sentence:
+3. `_steps_of_value` keeps the steps of a trail while their value *offends*. The longest result becomes a likely cause:
    "server 1 changed nextIndex[0]: -4 -> -11 (raft.py:295); server 1 sent PrevLogIndex = -12 to server 0 (raft.py:278)".
 
 A value offends if it is None and the exception says so, if it has the type that lacks an attribute, or if it is a
 negative index. An index that is only too large, or a missing key, may be right, and the failing line may lack a check.
-So it is followed only to a field of the same server, and only if nothing has removed an item since.
+So the lines that have last set such a value are only named in notes, and accuse nothing.
 """
 
 from __future__ import annotations
 
 import ast
-import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import takewhile
 from typing import Any
 
+from labrpc.harness.stacks.source_files import name_of
 from labwatch.findings.examined_model import AnyModel, CallResult, PassedArgument
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import CONTEXT, ORIGIN, Finding, Link
+from labwatch.findings.finding import CONTEXT, LAST_SET, ORIGIN, Finding, Link
+from labwatch.findings.origins.failing_calls import (
+    LOOKUP_ERRORS,
+    MISSING_ATTRIBUTE,
+    NONE_IN_A_MESSAGE,
+    FailingCall,
+    calls_to_show,
+    failing_calls,
+)
 from labwatch.findings.origins.trail import Follower, Step, Trail
-from labwatch.findings.state_index import StateIndex
+from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
+from labwatch.findings.wording import code_at
 from labwatch.source import Line
-from labwatch.source.data_flow import nodes_at
+from labwatch.source.code import split_chain
 from labwatch.state.recording import Change, Origin, Raise
-from labwatch.state.values import ABSENT, Key, Object, Value
+from labwatch.state.values import ABSENT, Key, Object, Value, parts_of
 
-MISSING_ATTRIBUTE = re.compile(r"'(?P<type>\w+)' object has no attribute '(?P<name>\w+)'")
-NONE_IN_A_MESSAGE = re.compile(r"got `None` for the field (?P<field>\w+)")  # from labgob
-LOOKUP_ERRORS = ("IndexError", "KeyError")
+MAX_NOTES = 2
+MAX_CODE = 64  # characters of the line in a note
 
 Offends = Callable[[Value], bool]
 
 
-def origin_of_exception(trial: AnyModel, *, has_cause: bool) -> Finding | None:
-    """Say where the offending value of the failure's exception has come from.
-
-    `has_cause` says whether a finding explains the exception already. Screen: negative-index-in-a-request.
-    """
-    error = trial.evidence.error
-    if error is None or error.line is None:
+def origin_of_exception(trial: AnyModel) -> Finding | None:
+    """Say where the offending value of the failure's exception has come from. Screen: negative-index-in-a-request."""
+    error, calls = trial.evidence.error, failing_calls(trial)
+    if error is None or not calls:
         return None
-    trails = list(_trails(error.line, error.text, trial))
+    trails = [trail for call in calls for trail in _trails(call, calls, trial)]
     is_none = _is_about_none(error.text)
     for trail in list(trails):
         if isinstance(trail.end, ast.Call):  # the value has come out of the lab, as a command comes from applyCh
@@ -60,8 +65,6 @@ def origin_of_exception(trial: AnyModel, *, has_cause: bool) -> Finding | None:
     offends = _offence_in(error.text)
     candidates = [_steps_of_value(trail, offends) for trail in trails] if offends else []
     steps = max(candidates, key=len, default=())[::-1]  # in the order of time
-    if not steps and not has_cause and error.text.startswith(LOOKUP_ERRORS):
-        steps = _last_change_of_index(trails, trial)
     if not steps:
         return None
     sentence = "; ".join(_describe(step) for step in steps)
@@ -72,18 +75,17 @@ def _finding(sentence: str, line: Line, facts: list[Fact]) -> Finding:
     return Finding(sentence, kind=ORIGIN, family=CONTEXT, link=Link.PROVED, quoted=line, facts=facts)
 
 
-def _trails(line: Line, error: str, trial: AnyModel) -> Iterator[Trail]:
-    """Yield the trails of the expressions in the failing line that may have caused an error."""
-    source, state = trial.evidence.source, trial.state
+def _trails(call: FailingCall, calls: Sequence[FailingCall], trial: AnyModel) -> Iterator[Trail]:
+    """Yield the trails of one call's suspects."""
+    state = trial.state
     raised = state.recording.raised if state else None
     if raised:
-        start = Trail(raised.owner, raised.origin, raised.changes)
+        start = Trail(raised.owner, raised.origin._replace(stack=call.stack, visit=call.visit), raised.changes)
     else:  # a thread may raise an exception during the clean-up, which is not recorded
-        caller = trial.evidence.error.caller if trial.evidence.error else None
-        stack = (line, caller) if caller else (line,)
-        start = Trail(None, Origin(trial.end, event=0, thread="", ident=-1, stack=stack), position=0)
-    for suspect in _suspects(nodes_at(start.line, source), error):
-        yield from Follower(source, state).follow(suspect, start)
+        start = Trail(None, Origin(trial.end, event=0, thread="", ident=-1, stack=call.stack), position=0)
+    variables = {each.line.function: each.variables for each in reversed(calls)}
+    for suspect in call.suspects:
+        yield from Follower(trial.evidence.source, state, variables).follow(suspect, start)
 
 
 def _trails_of_passed(passed: PassedArgument, trail: Trail, trial: AnyModel) -> Iterator[Trail]:
@@ -97,21 +99,6 @@ def _trails_of_passed(passed: PassedArgument, trail: Trail, trial: AnyModel) -> 
 
 def _is_about_none(error: str) -> bool:
     return "NoneType" in error or NONE_IN_A_MESSAGE.search(error) is not None
-
-
-def _suspects(nodes: list[ast.AST], error: str) -> list[ast.expr]:
-    """Return the object that lacks an attribute, or the indices that are out of range, or else all operands."""
-    if missing := MISSING_ATTRIBUTE.search(error):
-        return [node.value for node in nodes if isinstance(node, ast.Attribute) and node.attr == missing["name"]]
-    if refused := NONE_IN_A_MESSAGE.search(error):
-        arguments = [argument for node in nodes if isinstance(node, ast.Call) for argument in node.args]
-        return [ast.Attribute(argument, refused["field"]) for argument in arguments]
-    if error.startswith(LOOKUP_ERRORS):
-        return [node.slice for node in nodes if isinstance(node, ast.Subscript)]
-    inner = {node.value for node in nodes if isinstance(node, ast.Attribute)}
-    operands = [node for node in nodes if isinstance(node, ast.Name | ast.Attribute) and node not in inner]
-    receivers = [node.func for node in nodes if isinstance(node, ast.Call) and isinstance(node.func, ast.Attribute)]
-    return [node for node in operands if isinstance(node.ctx, ast.Load)] + [method.value for method in receivers]
 
 
 def _offence_in(error: str) -> Offends | None:
@@ -136,43 +123,53 @@ def _steps_of_value(trail: Trail, offends: Offends) -> tuple[Step, ...]:
     return tuple(step for step in steps if step.fact.stack)
 
 
-def _last_change_of_index(trails: list[Trail], trial: AnyModel) -> tuple[Step, ...]:
-    """Return the newest change of a field from which an index is computed, unless the failing code has made it.
+# --- values that may be right ---
 
-    Screen: index-from-a-field.
-    """
-    state = trial.state
+
+def last_set(trial: AnyModel) -> Finding | None:
+    """Name the lines that have last set the fields and messages behind an exception. Screen: index-from-a-field."""
+    state, calls = trial.state, failing_calls(trial)
     raised = state.recording.raised if state else None
-    first_steps = [trail.steps[0] for trail in trails if trail.steps]
-    if state is None or raised is None or raised.owner is None or any(step.change is None for step in first_steps):
-        return ()  # nothing was recorded, or a part of the index has come from a message
-    newest = max(first_steps, key=lambda step: step.fact.position, default=None)
-    if newest is None or newest.change is None:
-        return ()
-    if change := _last_change_of_item(newest.change, raised, state):
-        newest = Step(state.fact(change), change.new, change)
-    if newest.change is None or newest.change.is_initial or not newest.fact.stack:
-        return ()  # no line has changed the field
-    if newest.fact.stack[0].function in [line.function for line in raised.origin.stack]:
-        return ()  # the report shows this function anyway
-    containers = state.code.variables_read(raised.origin.stack[0])
-    for change in state.between(raised.owner, containers, newest.change.time, raised.origin.time):
-        if change.new is ABSENT or (change.start is not None and len(change.new) < len(change.old)):
-            return ()  # the index was right until an item was removed
-    return (newest,)
+    if state is None or raised is None or not calls:
+        return None
+    shown = calls_to_show(calls, trial)
+    steps: list[Step] = []
+    for call in (*shown, *calls):
+        trails = [trail for trail in _trails(call, calls, trial) if len(trail.steps) == 1]
+        steps += [trail.steps[0] for trail in sorted(trails, key=lambda trail: trail.depth)]
+    steps[1:1] = _last_removal(calls[0], raised, state)
+
+    by_line: dict[Line, Step] = {}
+    for step in sorted(steps, key=_has_first_value):
+        if step.fact.stack and not (step.change and is_opaque(step.change.new) and step.change.new is not ABSENT):
+            by_line.setdefault(step.fact.stack[0], step)
+    steps = [step for step in by_line.values() if not _has_first_value(step)][:MAX_NOTES] or [*by_line.values()][:1]
+    notes = [f"{_describe(step)}: `{code_at(step.fact.stack[0], MAX_CODE)}`" for step in steps]
+    return Finding(kind=LAST_SET, family=CONTEXT, notes=notes, facts=[step.fact for step in steps]) if steps else None
 
 
-def _last_change_of_item(of_field: Change, raised: Raise, state: StateIndex[Any]) -> Change | None:
-    """If the failing code has read one item of a field, as in `self.next[peer]`, return that item's last change."""
-    for line, variables in zip(raised.origin.stack, raised.variables, strict=True):
-        for function in state.source.functions_at(line)[:1]:
-            for node in ast.walk(function):
-                match node:
-                    case ast.Subscript(ast.Attribute(attr=field), ast.Name(name)) if field == of_field.field:
-                        paths = (field,), (field, Key(variables.get(name)))
-                        earlier = state.between(of_field.owner, [(field,)], 0.0, raised.origin.time)
-                        return next((change for change in reversed(earlier) if change.path in paths), None)
-    return None
+def _has_first_value(step: Step) -> bool:
+    return step.change is not None and is_constant(step.change)
+
+
+def _last_removal(call: FailingCall, raised: Raise, state: StateIndex[Any]) -> list[Step]:
+    """If a lookup in a field has failed, return the last change that has shortened the list or taken the key away."""
+    if not isinstance(call.expression, ast.Subscript) or raised.owner is None:
+        return []
+    container = state.code.field_for(split_chain(call.expression.value)[1])
+    key = Key(call.variables.get(name_of(call.expression.slice), ABSENT))
+    for change in reversed(state.between(raised.owner, [container], 0.0, raised.origin.time)):
+        if state.position[change] < raised.changes and _has_removed(change, key):
+            return [Step(state.fact(change), change.new, change)]
+    return []
+
+
+def _has_removed(change: Change, key: Key) -> bool:
+    if change.start is not None:
+        return len(change.new) < len(change.old)
+    if change.new is ABSENT:
+        return change.path[-1] == key
+    return key in parts_of(change.old) and key not in parts_of(change.new)  # a new dict has replaced the old one
 
 
 def _describe(step: Step) -> str:

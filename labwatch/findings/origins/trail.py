@@ -7,7 +7,7 @@ for each field and each message on its way. An expression with several operands 
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
@@ -22,7 +22,7 @@ from labwatch.source import Line, Source
 from labwatch.source.code import Variable, split_chain
 from labwatch.source.data_flow import argument_for, assignments_before, calls_to, fields_of_class, parameters_of
 from labwatch.state.recording import Change, Origin, Owner
-from labwatch.state.values import ABSENT, Value, value_text, values_at
+from labwatch.state.values import ABSENT, Key, Object, Value, value_text, values_at
 from labwatch.trial_model import Call, request_fields
 
 MAX_DEPTH = 16  # expressions in one trail
@@ -60,9 +60,15 @@ class Trail:
 
 
 class Follower:
-    """Finds the trails of one expression. Without a recording, a trail ends at the first field or message."""
+    """Finds the trails of one expression. Without a recording, a trail ends at the first field or message.
 
-    def __init__(self, source: Source, state: StateIndex[Any] | None) -> None:
+    `variables` has the local variables of the calls in which the trails begin, by the names of their functions.
+    """
+
+    def __init__(
+        self, source: Source, state: StateIndex[Any] | None, variables: Mapping[str, Mapping[str, Value]] = frozendict()
+    ) -> None:
+        self._variables = variables
         self._source = source
         self._state = state
         self._budget = MAX_EXPRESSIONS
@@ -75,8 +81,10 @@ class Follower:
         trail = replace(trail, depth=trail.depth + 1)
         root, attributes = split_chain(value)
         match value:
-            case ast.Attribute() | ast.Subscript() if root == "self":
-                yield from self._of_field((*attributes, *trail.attributes), trail)
+            case ast.Attribute(attr=name) if self._is_property(name, trail.line):
+                yield from self._of_results(name, trail)
+            case ast.Attribute() | ast.Subscript() | ast.Name() if root == "self":
+                yield from self._of_field((*attributes, *trail.attributes), self._keys_in(value, trail), trail)
             case ast.Attribute(inner, attribute):
                 yield from self.follow(inner, replace(trail, attributes=(attribute, *trail.attributes)))
             case ast.Subscript(inner) | ast.NamedExpr(value=inner):
@@ -108,15 +116,22 @@ class Follower:
 
     def _of_call(self, call: ast.Call, trail: Trail) -> Iterator[Trail]:
         functions = self._source.piece_of(trail.line).functions(name_of(call.func))
-        for function, _ in functions:
-            for statement, line in self._source.executed(ast.Return, inside=function):
-                if statement.value:
-                    yield from self.follow(statement.value, trail.with_stack(line, *trail.origin.stack))
+        yield from self._of_results(name_of(call.func), trail)
         if trail.attributes and (fields := fields_of_class(name_of(call.func), self._source)):
             yield from self._of_construction(call, fields, trail)
         elif not functions:
             yield replace(trail, end=call)
             yield from self._of_operands(call, trail)
+
+    def _is_property(self, name: str, line: Line) -> bool:
+        functions = self._source.piece_of(line).functions(name)
+        return any("property" in map(name_of, function.decorator_list) for function, _ in functions)
+
+    def _of_results(self, name: str, trail: Trail) -> Iterator[Trail]:
+        for function, _ in self._source.piece_of(trail.line).functions(name):
+            for statement, line in self._source.executed(ast.Return, inside=function):
+                if statement.value:
+                    yield from self.follow(statement.value, trail.with_stack(line, *trail.origin.stack))
 
     def _of_construction(self, call: ast.Call, defaults: dict[str, ast.expr | None], trail: Trail) -> Iterator[Trail]:
         """Follow a field of a new dataclass object to its argument, or to its default."""
@@ -166,11 +181,25 @@ class Follower:
 
     # --- fields ---
 
-    def _of_field(self, variable: Variable, trail: Trail) -> Iterator[Trail]:
+    def _variable(self, name: str, trail: Trail) -> Value:
+        """Return the value of a local variable. Beyond a trail's first step, the calls are other ones."""
+        return ABSENT if trail.steps else self._variables.get(trail.line.function, {}).get(name, ABSENT)
+
+    def _keys_in(self, expression: ast.expr, trail: Trail) -> list[Key]:
+        """Return the known keys in an expression such as `self.next[peer]`."""
+        indices = (node.slice for node in ast.walk(expression) if isinstance(node, ast.Subscript))
+        values = (self._variable(index.id, trail) for index in indices if isinstance(index, ast.Name))
+        return [Key(value) for value in values if type(value) in (int, str)]
+
+    def _of_field(self, attributes: Variable, keys: list[Key], trail: Trail) -> Iterator[Trail]:
         state = self._state
         if state is None or trail.owner is None:
             return
-        for change in state.changes_before(trail.owner, [variable], trail.position):
+        variable = state.code.field_for(attributes)
+        changes = state.changes_before(trail.owner, [variable], trail.position)
+        while changes and _is_of_other_item(changes[0], keys):
+            changes = state.changes_before(trail.owner, [variable], state.position[changes[0]])
+        for change in changes:
             step = Step(state.fact(change), _stored_value(change, variable), change)
             longer = replace(trail, steps=(*trail.steps, step))
             yield longer
@@ -185,6 +214,8 @@ class Follower:
         if state is None or not trail.attributes or len(crossed) >= MAX_MESSAGES:
             return
         event = state.last_rpc_event(trail.origin)
+        if event is None:  # the thread takes part in no Call, as when handlers pass their messages to an event loop
+            yield from self._of_equal_message(self._variable(name, trail), trail, state)
         call = state.all_calls.get(event.call) if event else None
         if call is None:
             return
@@ -193,6 +224,24 @@ class Follower:
                 yield from self._of_request(call, trail, state)
         elif call.returned is not None and self._is_reply(name, trail, call):
             yield from self._of_reply(call, trail, state)
+
+    def _of_equal_message(self, value: Value, trail: Trail, state: StateIndex[Any]) -> Iterator[Trail]:
+        """Go to the sender of the server's last request or reply that has the class and the numbers of a value."""
+        if not isinstance(value, Object) or trail.owner is None:
+            return
+        numbers = {name: part for name, part in value.fields.items() if type(part) is int}
+        for call in reversed(state.all_calls.values()):
+            request = call.sent.request
+            for arrival, cls in ((call.began, request.args_type), (call.delivered, request.reply_type)):
+                if arrival is None or arrival.server != trail.owner.server or arrival.number > trail.origin.event:
+                    continue
+                if cls.__name__ != value.cls:
+                    continue
+                is_reply = isinstance(arrival, j.Delivered)
+                fields = decoded(arrival.reply, cls) if isinstance(arrival, j.Delivered) else request_fields(call.sent)
+                if isinstance(fields, dict) and all(fields.get(name) == part for name, part in numbers.items()):
+                    yield from (self._of_reply if is_reply else self._of_request)(call, trail, state)
+                    return
 
     def _is_request(self, name: str, trail: Trail, call: Call) -> bool:
         functions = self._source.functions_at(trail.line)
@@ -260,6 +309,11 @@ def message_behind(change: Change, state: StateIndex[Any]) -> Iterator[Fact]:
         if len(trail.steps) == 1 and trail.steps[0].change is None and trail.steps[0].value == stored:
             yield trail.steps[0].fact
             return
+
+
+def _is_of_other_item(change: Change, keys: list[Key]) -> bool:
+    own_keys = [step for step in change.path if isinstance(step, Key)]
+    return bool(keys and own_keys) and own_keys[0] not in keys
 
 
 def _has_only_plain_arguments(call: ast.Call) -> bool:

@@ -9,6 +9,7 @@ from dataclasses import replace
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.model.cluster import RaftCall
 from labwatch import journal as j
+from labwatch.detectors.premises import has_pool
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import accepting_lines
@@ -53,7 +54,7 @@ def never_accepting(trial: RaftModel, refused: RaftCall) -> list[Line]:
 
 def with_hidden_errors(finding: Finding, trial: RaftModel) -> Finding:
     """Extend a finding's question for users of a thread pool."""
-    if not trial.source.reads("submit"):
+    if not has_pool(trial):
         return finding
     question = f"{finding.question.removesuffix('?')}, or does the pool hide an exception until result() is called?"
     return replace(finding, question=question)

@@ -181,6 +181,10 @@ class StageFacts:
         is_moving = bool(moves) and moves[-1].time >= self._since
         if call.yes is not True:
             yield from islice(self._refusal(call), 1)
+        elif call.kind == "append" and not call.entries and not is_moving:  # the follower would take any entries
+            yield from request_built(state, call.sent)
+            yield from state.facts(moves[-1:])
+            return
         if moves:
             yield replace(state.fact(moves[-1]), is_source=is_moving)
             yield from message_behind(moves[-1], state)

@@ -12,6 +12,7 @@ from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.raft.model.history import HANDLERS
 from labwatch.detectors.locks import SLOW_HANDLER, line_of, slow_requests
+from labwatch.detectors.premises import has_pool, has_waited_for_lock
 from labwatch.detectors.waits import LONG, has_stalled, lasts, wait_fact
 from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, Link, detects, diagnosis
 from labwatch.source import Line, code_patterns
@@ -35,6 +36,7 @@ def slow_handlers(trial: RaftModel) -> Iterator[Finding]:
         f"{len(slow)} of {requests} RPC handlers took longer than {SLOW_HANDLER} s: {call.sent.request.method} at "
         f"server {call.sent.to}, from {time_of(call.began)} on, {duration}",
         f"does a thread wait while it holds the lock{f', such as at {line}' if line else ''}?",
+        rests_on=[has_waited_for_lock],
         servers=[call.sent.to],
         times=[call.sent.time],
         lines=[line],
@@ -91,10 +93,9 @@ def _queued_calls(trial: RaftModel) -> list[tuple[RaftCall, RaftCall]]:
 @diagnosis("waits for a Call", SYMPTOM)
 def full_pool(trial: RaftModel) -> Iterator[Finding]:
     """Calls have waited for a free worker of a thread pool. That delays all messages, so it explains a stall."""
-    submits = trial.source.reads("submit")
-    if not submits:
+    if not has_pool(trial):
         return
-    pool = trial.source.first(trial.source.calls_of("ThreadPoolExecutor")) or submits[0]
+    pool = trial.source.first(trial.source.calls_of("ThreadPoolExecutor") or trial.source.reads("submit"))
     for first, second in _queued_calls(trial) or _calls_after_lost_ones(trial):
         yield Finding(
             f"server {first.sent.server} waited for a Call: {_describe_queued(first, second)}",

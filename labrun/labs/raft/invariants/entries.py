@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import NamedTuple
 
 from labrpc.harness.wording import counted
@@ -50,7 +51,7 @@ def index_keeps_its_entry(server: RaftInstance) -> Iterator[Finding]:
         removed = _check_removed_entries(server, edit, old, new)
         if removed:
             yield removed
-        kept = _check_installed_snapshot(server, edit, old, new)
+        kept = _check_installed_snapshot(server, edit, old, new) or _check_order_of_terms(server, edit, old, new)
         if kept:
             yield kept
 
@@ -157,6 +158,29 @@ def _check_removed_entries(server: RaftInstance, edit: Edit[Log | None], old: Lo
         context=edit.changes,
         refutation=refutation.of_no_conflict(server, index, entry_term, server.event_before(change)),
     )
+
+
+def _check_order_of_terms(server: RaftInstance, edit: Edit[Log | None], old: Log, new: Log) -> Finding | None:
+    """Return a finding if new entries have replaced conflicting ones, and an entry of an older term follows them.
+
+    A design may keep dead items at the end of its list, so this only explains a failure, and never causes one.
+    """
+    if new.last != old.last or not edit.change.new or not edit.change.old:
+        return None
+    log = _final_log(server, edit, new)
+    terms = [log.term(index) for index in range(log.first + 1, log.last + 1)]  # the first item may be a placeholder
+    for index, (term, next_term) in enumerate(pairwise(terms), log.first + 1):
+        if type(term) is int and type(next_term) is int and next_term < term != old.term(index):
+            return wrong_step(
+                "keeps entries after a conflict",
+                f"at {edit.change.time:.3f} s {server} replaced entry {index} by one of term {term}, and kept entry "
+                f"{index + 1} of term {next_term} after it",
+                "does it delete a conflicting entry and all that follow it (Figure 2, AppendEntries, rule 3)?",
+                event=server.event_before(edit.change),
+                change=edit.change,
+                certainty="suspected",
+            )
+    return None
 
 
 def _first_lost_index(old: Log, new: Log) -> int:

@@ -10,6 +10,7 @@ from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.raft.model.history import HANDLERS
 from labwatch import journal as j
+from labwatch.detectors.premises import has_lock
 from labwatch.findings.finding import STRICT, Certainty, Finding
 from labwatch.findings.handlers import decisions_in_handler
 from labwatch.findings.sources import request_built
@@ -98,6 +99,7 @@ def _describe_leading_on(server: RaftInstance, term: int, adoption: Change, requ
                 LEADS_ON,
                 observation,
                 "does it read its role and its term together, under the lock, each time that it acts as leader?",
+                rests_on=[has_lock],
                 event=request,
                 fact=next(request_built(server.state, request), None) if isinstance(request, j.Sent) else None,
                 line=server.line_of(request),

@@ -13,6 +13,7 @@ from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstan
 from labrun.labs.raft.invariants.match_index import highest_acknowledged
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labwatch import journal as j
+from labwatch.detectors.premises import has_lock
 from labwatch.findings.finding import Certainty, Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.findings.track import Track
@@ -277,6 +278,7 @@ def saves_keep_their_order(server: RaftInstance) -> Iterator[Finding]:
                     f"at {time_of(save)} {server} saved its state of {time_of(stall)}, and so overwrote a change of "
                     f"{change.field} that it had saved at {time_of(newer)}",
                     "does it hold its lock from encoding the state until Save returns?",
+                    rests_on=[has_lock],
                     event=save,
                     fact=next(server.state.save(save, "saved without a lock")),
                     context=[change],

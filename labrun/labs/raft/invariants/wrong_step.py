@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.finding import WRONG_STEP, Certainty, Finding
+from labwatch.findings.finding import WRONG_STEP, Certainty, Finding, Premise
 from labwatch.source import Line
 from labwatch.state.recording import Branch, Change
 
@@ -17,6 +17,7 @@ def wrong_step(
     question: str = "",
     *,
     event: j.Event,
+    rests_on: Sequence[Premise] = (),
     change: Change | None = None,
     decision: Branch | None = None,
     fact: Fact | None = None,
@@ -53,6 +54,7 @@ def wrong_step(
     return Finding(
         observation,
         question,
+        rests_on=rests_on,
         kind=kind,
         family=WRONG_STEP,
         certainty=certainty,

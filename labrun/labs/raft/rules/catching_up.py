@@ -66,8 +66,9 @@ class CatchingUp:
         if series.count >= MAX_HEARTBEATS and e.time >= series.first.time + idle_time:
             answered = "answered" if reply and reply.success else "refused"
             sent = self._cluster.conventions.quote("prevlogindex", previous)
-            remedy = "lower nextIndex after each refusal, and send the entries from there on with each heartbeat"
-            remedy += " (Figure 2, Leaders, rule 3)"
+            remedy = "send the entries from nextIndex on with each heartbeat (Figure 2, Leaders, rule 3)"
+            if reply and reply.success is False:
+                remedy = f"lower nextIndex after each refusal, and {remedy}"
             if missing <= self._cluster.snapshot_of[leader.server]:
                 remedy = "that entry is in the leader's snapshot, and it sent no InstallSnapshot either (section 7)"
             text = (

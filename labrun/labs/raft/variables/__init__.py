@@ -49,8 +49,9 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     """Find the variables of a Raft. Without a recording, only names tell."""
     attributes = [node for node in source.nodes(ast.Attribute) if source.is_live(node)]
     mentions = Counter(node.attr for node in attributes if is_field(node))
-    stored = (split_chain(node)[1] for node in attributes if isinstance(node.ctx, ast.Store) and is_field(node))
-    fields = behaviour.fields if behaviour else list(dict.fromkeys(stored))
+    stores = [node for node in attributes if isinstance(node.ctx, ast.Store) and is_field(node)]
+    assignments = Counter(split_chain(node)[1] for node in stores)
+    fields = behaviour.fields if behaviour else list(assignments)
     unused = {name for name, count in Counter(node.attr for node in attributes).items() if count == 1}
     used = sorted((field for field in fields if field[-1] not in unused), key=lambda field: -mentions[field[-1]])
 
@@ -61,8 +62,11 @@ def find_variables(source: Source, behaviour: Behaviour | None = None) -> Variab
     for name in USUAL_NAMES:
         named = [field for field in used if _is_named(field, name)]
         likely = [*named, *(field for field in in_source.get(name, ()) if field in fields)]
-        if name == "role":  # `state` may be an object with all other variables
-            likely = [field for field in likely if not any(other[:-1] == field for other in fields)]
+        if name == "role":
+            # `state` may be an object with all other variables. But each role may be an object, too, which replaces
+            # the one before it.
+            containers = {field[:-1] for field in fields if assignments[field[:-1]] <= 1}
+            likely = [field for field in likely if field not in containers]
         scores = +behaviour.scores[name] if behaviour else Counter[Variable]()
         if likely:  # a mistake can make a field behave like another variable, such as matchIndex like nextIndex
             scores = Counter({field: n for field, n in scores.items() if field in likely or not _has_usual_name(field)})

@@ -13,7 +13,7 @@ from labrun.labs.service.service_model import AnyOperation, ServiceIndex, fields
 from labwatch.findings.examined_model import Footprint
 from labwatch.findings.fact import Fact
 from labwatch.findings.obstacles import why_unchanged
-from labwatch.findings.state_index import StateIndex, concerns, is_constant
+from labwatch.findings.state_index import StateIndex, concerns, is_constant, is_opaque
 from labwatch.source.lines import Line
 from labwatch.state.recording import Branch, Change
 from labwatch.state.values import Key
@@ -82,7 +82,8 @@ class Execution:
         state = self._state
         for change in self.changes:
             decision = state.decision_behind(change)
-            if decision and isinstance(change.path[-1], Key) and Key(self.index) not in change.path[:2]:
+            is_of_handler = Key(self.index) in change.path[:2] or (is_opaque(change.old) and is_opaque(change.new))
+            if decision and isinstance(change.path[-1], Key) and not is_of_handler:
                 return [state.decided(decision, f"received entry {self.index}; "), state.fact(change)]
         return self.why_without_effect()
 

@@ -31,11 +31,14 @@ def changed_by_another_thread(service: ServiceIndex, result: WrongResult | None,
         suspects = (each for each in suspects if concerns(each, *fields) or _servers_differ(service, each))
     suspect = next(suspects, None)
     change = suspect or changes[0]
+    link = Link.POSSIBLE if suspect else Link.NONE
+    if suspect and result and _servers_differ(service, suspect):  # the lab has seen its effect
+        link = Link.PROVED
     yield Finding(
         f"at {change.time:.3f} s, {change.origin.stack[-1].function} changed {path_text(change.path)} on server "
         f"{change.owner.server}, although it is not the thread that reads applyCh, so the other servers do not "
         "make this change at the same index",
-        link=Link.POSSIBLE if suspect else Link.NONE,
+        link=link,
         servers=[change.owner.server],
         times=[change.time],
         blamed=change.origin.line,

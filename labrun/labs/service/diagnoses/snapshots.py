@@ -45,6 +45,7 @@ class _Loss(NamedTuple):
 
     text: str
     rest: Value  # that part after the snapshot
+    is_surplus: bool = False  # whether it has an item too many
 
 
 class _Making(NamedTuple):
@@ -135,6 +136,13 @@ def _differences(path: Path, before: Value, after: Value) -> Iterator[_Loss]:
     if old and old.keys() <= new.keys():
         for step, part in old.items():
             yield from _differences((*path, step), part, new[step])
+        for step, part in new.items():
+            if step not in old and _has_text(part):  # data of the clerks; a further number may belong to a cache
+                yield _Loss(
+                    f"it had {path_text((*path, step))}, unlike a server that executed the log up to there",
+                    after,
+                    is_surplus=True,
+                )
     elif len(new) < len(old) and type(before) is type(after):
         yield _Loss(f"{path_text(path)} had {counted(len(new), 'item')} instead of {len(old)}", after)
     elif value_text(after, MAX_VALUE) == value_text(before, MAX_VALUE):  # they differ only in what is left out
@@ -142,6 +150,10 @@ def _differences(path: Path, before: Value, after: Value) -> Iterator[_Loss]:
     else:
         values = f"{value_text(after, MAX_VALUE)} instead of {value_text(before, MAX_VALUE)}"
         yield _Loss(f"{path_text(path)} was {values}", after)
+
+
+def _has_text(value: Value) -> bool:
+    return any(map(_has_text, parts_of(value).values())) or (isinstance(value, str) and value != "")
 
 
 def _is_empty(value: Value) -> bool:
@@ -183,6 +195,10 @@ def _describe_loss(
             return replace(finding, facts=[state.decided(decisions[-1], after=" for that snapshot")])
         question = "does its loop over applyCh handle a message with SnapshotValid?"
         return replace(finding, question=question, places=service.places.applying())
+
+    if loss.is_surplus and restored.restored != RESTARTED:
+        question = "does a snapshot replace the whole state, and keep no item of the old one?"
+        return replace(finding, question=question, facts=restoring or list(state.facts(changes[-1:])))
 
     expected = values_at(executed[index].fields, variable)
     actual = values_at(restored.fields, variable)

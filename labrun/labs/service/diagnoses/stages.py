@@ -17,7 +17,7 @@ from labrun.labs.raft.diagnoses.log_stages import applies
 from labrun.labs.service.diagnoses.execution import Execution, footprint_of
 from labrun.labs.service.diagnoses.handling import Handler, last_decision_of_clerk, lines_of, way_to_call
 from labrun.labs.service.diagnoses.without_messages import PhaseOfStandIns, has_stand_ins, latest_election
-from labrun.labs.service.service_model import CLOCK_SKEW, AnyOperation, ServiceIndex, fields_of, looks_refused
+from labrun.labs.service.service_model import CLOCK_SKEW, AnyOperation, ServiceIndex, looks_refused, reply_of
 from labwatch import journal as j
 from labwatch.detectors.locks import line_of
 from labwatch.findings.examined_model import Scene
@@ -142,7 +142,7 @@ class OpenOperationCalls:
         handler = Handler.of(self.service, call)
         facts = handler.last_decisions()
         if call.reply is not None:
-            facts += handler.reply_line(f"answered {describe_fields(fields_of(call.reply))}")
+            facts += handler.reply_line(f"answered {describe_fields(reply_of(call))}")
         started = self.started(call)
         execution = Execution.at(self.service, call.server, started[0].index or 0) if started else None
         if execution and not self.service.is_read(self.operation):
@@ -161,7 +161,7 @@ class OpenOperationCalls:
 
 
 def _says_not_leader(call: ClerkCall) -> bool:
-    return NOT_LEADER.search(str(fields_of(call.reply))) is not None
+    return NOT_LEADER.search(str(reply_of(call))) is not None
 
 
 def in_the_raft(found: Finding) -> Finding:
@@ -302,11 +302,11 @@ def clerk_asks_the_leader(hang: OpenOperationCalls) -> Iterator[Finding]:
     facts = []
     first_lines = []
     if call := hang.at_deposed_leader:
-        observation += f"; server {call.server}, a deposed leader, replied {describe_fields(fields_of(call.reply))}"
+        observation += f"; server {call.server}, a deposed leader, replied {describe_fields(reply_of(call))}"
         question = "is that reply right, and does the clerk then try the next server?"
         places[1:1] = hang.service.places.handler(call.method)[-1:]
     elif call := hang.at_lagging_server:
-        observation += f"; server {call.server}, which lags behind, replied {describe_fields(fields_of(call.reply))}"
+        observation += f"; server {call.server}, which lags behind, replied {describe_fields(reply_of(call))}"
         question = "does the clerk try the next server after that reply?"
         facts = hang.facts_of_handler(call)
         if not _asks_for_role(hang, call):
@@ -340,7 +340,7 @@ def clerk_accepts_the_reply(hang: OpenOperationCalls) -> Iterator[Finding]:
     call = answered[-1]
     observation = (
         f"the clerk still repeats {hang}, to which the leader, server {call.server}, last replied after "
-        f"{1000 * (call.ended - call.sent):.0f} ms with {describe_fields(fields_of(call.reply))}"
+        f"{1000 * (call.ended - call.sent):.0f} ms with {describe_fields(reply_of(call))}"
     )
     places = [*hang.service.places.handler(call.method), *hang.clerk]
     started = hang.started(call)
@@ -355,7 +355,7 @@ def clerk_accepts_the_reply(hang: OpenOperationCalls) -> Iterator[Finding]:
     of_clerk = lines_of(last_decision_of_clerk(hang.service, call)) or hang.clerk[:1]
     first_call = hang.service.calls(call.operation)[0]  # the recording may end before the last one
     calling = way_to_call(hang.service, hang.service.in_journal(first_call))[:1]
-    is_accepted = not looks_refused(call.reply) and fields_of(call.reply)
+    is_accepted = not looks_refused(call) and reply_of(call)
     yield Finding(
         observation,
         "is that reply right, and does the clerk accept it?",

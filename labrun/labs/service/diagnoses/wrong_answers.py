@@ -19,7 +19,7 @@ from labrun.labs.service.diagnoses.handling import Handler, last_decision_of_cle
 from labrun.labs.service.diagnoses.request_numbers import looks_repeated
 from labrun.labs.service.diagnoses.wrong_effects import has_executed
 from labrun.labs.service.diagnoses.wrong_result import WrongResult
-from labrun.labs.service.service_model import AcceptedEntry, AnyOperation, ServiceIndex, fields_of
+from labrun.labs.service.service_model import AcceptedEntry, AnyOperation, ServiceIndex, reply_of
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import Line
@@ -176,8 +176,8 @@ def _differs_only_in_data(service: ServiceIndex, one: dict[str, Any], other: dic
 def _status(service: ServiceIndex, call: ClerkCall) -> dict[str, Any]:
     """Return the strings, flags and error numbers of a reply, without the result of a read."""
     status = {}
-    for name, value in fields_of(call.reply).items():
-        may_be_status = type(value) in (str, bool) or "err" in name.lower()
+    for name, value in reply_of(call).items():
+        may_be_status = isinstance(value, str | bool) or "err" in name.lower()
         if may_be_status and not service.is_argument(call.operation, name, value):
             status[name] = value
     return status
@@ -301,7 +301,7 @@ def _about_handler(finding: Finding, service: ServiceIndex, answer: ClerkCall, f
     """Add the lines of the handler that gave an answer: its last decision, and the line that filled in its reply."""
     handler = Handler.of(service, answer)
     decision = handler.last_decisions()
-    reply = handler.reply_line(f"answered {describe_fields(fields_of(answer.reply))}")
+    reply = handler.reply_line(f"answered {describe_fields(reply_of(answer))}")
     return replace(
         finding,
         places=[*service.handler(answer.operation), *finding.places],

@@ -13,7 +13,7 @@ from labrun.labs.raft.apply_channel import receipts_in
 from labrun.labs.service.diagnoses.copies import effects_of, losses_in
 from labrun.labs.service.diagnoses.handling import Handler, lines_of, way_to_call
 from labrun.labs.service.diagnoses.trail import removal_steps
-from labrun.labs.service.service_model import REFUSAL, fields_of, looks_refused
+from labrun.labs.service.service_model import REFUSAL, looks_refused, reply_of
 from labrun.labs.shards.diagnoses.shard_way import Move, ShardWay
 from labrun.labs.shards.diagnoses.sharded_model import GroupModel
 from labwatch.findings.finding import Finding
@@ -27,7 +27,7 @@ from labwatch.views.narrator import fields_of_reply
 def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -> Finding | None:
     """Another group has taken a group's last answer for a confirmation, but the request's entry was never applied."""
     answered = [call for call in way.calls_of(group) if call.delivered and call.sent.to in group.numbers]
-    confirmed = [call for call in answered if call.ended and not looks_refused(call.ended.reply)]
+    confirmed = [call for call in answered if call.ended and not looks_refused(call)]
     call = next(filter(way.is_about_shard, reversed(confirmed)), None)
     if call is None or call.ended is None or group.state is None:
         return None
@@ -83,13 +83,13 @@ def is_plain_confirmation(call: Call) -> bool:
 
     The lab cannot tell what `Serving=False` means. A zero value is not sent, so only the reply's class shows it.
     """
-    sent = fields_of(call.ended.reply if call.ended else None)
+    sent = reply_of(call)
     says_ok = False
     for field in sent_fields(call.sent.request.reply_type):
         value = sent.get(field.name, field.plain_default)
         text = field.name if value is True else value
         is_no_error = not value and REFUSAL.search(field.name)  # such as WrongLeader=False
-        if isinstance(text, str) and text.lower() in ("ok", "success"):
+        if isinstance(text, str) and text.lower().rpartition(".")[2] in ("ok", "success"):
             says_ok = True
         elif isinstance(value, bool | int | str) and not is_no_error:
             return False

@@ -101,7 +101,9 @@ def _asks_another_group(finding: Finding, way: ShardWay, hang: stages.OpenOperat
     newest = max(way.fetched_by(senders), default=0)
     needed = way.moves[-1].number if way.moves else 1
     if newest < needed:
-        return replace(finding, question="does it ask the controller for the newest configuration after a refusal?")
+        is_refused = any(call.reply is not None for call in hang.service.calls(hang.operation))
+        occasion = "after a refusal" if is_refused else "when no server of a group answers"
+        return replace(finding, question=f"does it ask the controller for the newest configuration {occasion}?")
     observation = f"{finding.observation}; the clerk has fetched configuration {newest}"
     return replace(finding, observation=observation, question="does it look up the key's group in that configuration?")
 

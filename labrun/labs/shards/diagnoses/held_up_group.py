@@ -120,7 +120,7 @@ class HeldUpGroup:
 
     def _last_accepted_request(self) -> StuckRequest | None:
         for call in reversed(self._way.calls_of(self._group)):
-            if call.sent.to in self._group.numbers and call.delivered and not looks_refused(call.delivered.reply):
+            if call.sent.to in self._group.numbers and call.delivered and not looks_refused(call):
                 return StuckRequest(self._trial, call)
         return None
 

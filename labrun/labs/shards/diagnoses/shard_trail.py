@@ -25,7 +25,7 @@ from labrun.labs.service.diagnoses.trail import (
     trail_at_reader,
 )
 from labrun.labs.service.diagnoses.wrong_result import WrongResult
-from labrun.labs.service.service_model import fields_of
+from labrun.labs.service.service_model import reply_of
 from labrun.labs.shards.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.shards.diagnoses.sharded_model import ShardedModel
 from labrun.labs.shards.diagnoses.transfers import acceptance_of, source_of
@@ -246,9 +246,7 @@ class ShardTrail:
         answered = answer_step(self._result)
         if self._ignored:
             last = self._ignored[-1]
-            reply = (
-                f", and got the answer {describe_fields(fields_of(last.call.ended.reply))}" if last.call.ended else ""
-            )
+            reply = f", and got the answer {describe_fields(reply_of(last.call))}" if last.call.ended else ""
             text = f"{last.method} brought it to {last.receiver.name}" + ("" if last.is_reply else reply)
             arrival = ValueEvent(last.time, text, acceptance_of(last))
             question = "does the group install the shard, and serve its keys only afterwards?"

@@ -13,7 +13,7 @@ from collections.abc import Container, Iterator
 from typing import NamedTuple
 
 from kvraft._harness.operation import Operation
-from labrun.labs.service.service_model import fields_of, looks_refused
+from labrun.labs.service.service_model import fields_of, looks_refused, reply_of
 from labrun.labs.shards.diagnoses.sharded_model import GroupModel, ShardedModel
 from labrun.labs.shards.ownership import configs_in_replies
 from labwatch.findings.finding import Finding
@@ -173,6 +173,14 @@ class ShardWay:
                 transfers.append(message)
         return transfers
 
+    def last_accepted_push(self, move: Move) -> Transfer | None:
+        """Return the last request about the shard that its new owner has accepted from the old one."""
+        for message in reversed(self._messages):
+            is_push = not message.is_reply and (message.sender, message.receiver) == (move.old, move.new)
+            if is_push and message.made >= move.time and self.is_about_shard(message.call) and not _is_refused(message):
+                return message
+        return None
+
     def is_about_shard(self, call: Call) -> bool:
         """Whether a Call may be about the shard. Its request names it, unless no field is named after shards."""
         of_shards = [value for name, value in request_fields(call.sent).items() if "shard" in name.lower()]
@@ -185,8 +193,8 @@ class ShardWay:
 
 def _form_of(message: Transfer) -> tuple[object, ...]:
     """Return what all accepted transfers have in common: the method, the direction, and the status in the reply."""
-    reply = fields_of(message.call.ended.reply) if message.call.ended else {}
-    status = [(name, value) for name, value in reply.items() if "." not in name and type(value) in (str, bool)]
+    reply = reply_of(message.call)
+    status = [(name, value) for name, value in reply.items() if "." not in name and isinstance(value, str | bool)]
     return message.method, message.is_reply, *status
 
 
@@ -211,4 +219,4 @@ def _may_have_data(message: Transfer) -> bool:
 
 
 def _is_refused(message: Transfer) -> bool:
-    return looks_refused(message.call.ended.reply if message.call.ended else None)
+    return looks_refused(message.call)

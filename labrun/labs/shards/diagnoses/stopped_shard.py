@@ -17,7 +17,7 @@ from labrun.labs.service.diagnoses.copies import Effect, effects_of
 from labrun.labs.service.diagnoses.handling import lines_of
 from labrun.labs.service.diagnoses.snapshots import lost_in_snapshot
 from labrun.labs.service.diagnoses.stages import OpenOperationCalls
-from labrun.labs.service.service_model import fields_of
+from labrun.labs.service.service_model import reply_of
 from labrun.labs.shards.diagnoses.broken_transfer import (
     confirmed_without_commit,
     only_copy_deleted,
@@ -29,7 +29,7 @@ from labrun.labs.shards.diagnoses.stuck_request import StuckRequest, is_finished
 from labrun.labs.shards.diagnoses.transfers import acceptance_of, start_after
 from labwatch.findings.finding import Finding, Subquestion, asking
 from labwatch.messages import plainly
-from labwatch.trial_model import Call
+from labwatch.trial_model import Call, quote_sent
 from shardkv.api import key2shard
 
 
@@ -208,14 +208,26 @@ class StoppedShard:
         )
 
     def _owner_refuses(self) -> Iterator[Finding]:
-        if any("wronggroup" in plainly(str(fields_of(call.reply))) for call in self._hang.to_leader):
-            owner = self._owner
-            yield Finding(
-                f"{owner.name} owns shard {self._way.shard}, has fetched configuration "
-                f"{max(self._way.fetched(owner))}, and still refuses the key",
-                facts=self._hang.facts,
-                places=owner.taking_configurations(),
+        if not any("wronggroup" in plainly(str(reply_of(call))) for call in self._hang.to_leader):
+            return
+        owner = self._owner
+        finding = Finding(
+            f"{owner.name} owns shard {self._way.shard}, has fetched configuration "
+            f"{max(self._way.fetched(owner))}, and still refuses the key",
+            facts=self._hang.facts,
+            places=owner.taking_configurations(),
+        )
+        # No value marks an empty shard, but a request may name it.
+        if self._moves and (push := self._way.last_accepted_push(self._moves[-1])):
+            taking = acceptance_of(push)
+            finding = replace(
+                finding,
+                observation=f"{finding.observation}, although it confirmed {quote_sent(push.call.sent)} of "
+                f"{push.sender.name} at {push.time:.3f} s",
+                facts=[*taking, *finding.facts],
+                lines=lines_of(taking[:1]),
             )
+        yield finding
 
 
 def _was_turned_away(transfer: Transfer) -> bool:

@@ -29,7 +29,7 @@ def open_calls(way: ShardWay, group: GroupModel, *others: GroupModel) -> list[Ca
 
 def is_finished(last_attempt: Call, end: float) -> bool:
     """Whether a request was accepted, and its sender has not repeated it for a while before a time (s)."""
-    is_accepted = last_attempt.delivered is not None and not looks_refused(last_attempt.delivered.reply)
+    is_accepted = last_attempt.delivered is not None and not looks_refused(last_attempt)
     return is_accepted and last_attempt.sent.time < end - REACTION_TIME
 
 
@@ -111,7 +111,7 @@ class StuckRequest:
             lines=waiting or (handler.deciding_lines() if handler.start() else ()),
             facts=self.decision_of_handler(),
         )
-        is_refused_at_once = call.delivered and looks_refused(call.delivered.reply) and not handler.start()
+        is_refused_at_once = call.delivered and looks_refused(call) and not handler.start()
         return self._with_other_side(finding, handler) if is_refused_at_once else finding
 
     def _with_other_side(self, finding: Finding, handler: Handler) -> Finding:
