@@ -17,6 +17,7 @@ import msgspec
 
 import labgob
 from labrpc import Request
+from labrpc.harness.observer import Detention
 from labwatch import journal as j
 from labwatch.messages import stored_class
 
@@ -59,6 +60,8 @@ class _Line(msgspec.Struct):
     ms: int = 0
     seconds: float = 0.0
     why: str = ""
+    is_reply: bool = False
+    how: Detention = "held"
     state: int = 0
     snapshot: int = 0
     digest: int = 0

@@ -34,6 +34,7 @@ class Call(msgspec.Struct, eq=False):
     held_back: j.HeldBack | None = None
     delivered: j.Delivered | None = None
     lost: j.Lost | None = None
+    detained: tuple[j.Detained, ...] = ()  # what a scenario has done to its request, and then to its reply
 
     @property
     def handled(self) -> float | None:
@@ -183,6 +184,11 @@ class TrialModel[CallType: Call, ServerType: ServerEvents](ABC):
     def see_held_back(self, e: j.HeldBack) -> CallType | None:
         if call := self.calls.get(e.call):
             call.held_back = e
+        return call
+
+    def see_detained(self, e: j.Detained) -> CallType | None:
+        if call := self.calls.get(e.call):
+            call.detained += (e,)
         return call
 
     def see_delivered(self, e: j.Delivered) -> CallType | None:

@@ -251,7 +251,7 @@ class Config(shared.Config, RaftGroup):
 
     def _prepare(self) -> None:
         super()._prepare()
-        self.delays = Delays(self.net, self._routes, self._note, self._trial.seed)
+        self.delays = Delays(self.net, self._routes, self._note, self._observer, self._trial.seed)
         self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
         self._services.pause = self.delays.pause_service
         self._services.own_intervals = self.delays.snapshot_intervals

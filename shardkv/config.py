@@ -105,7 +105,7 @@ class Config(ClerkConfig):
         self._prepare_clerks()
         self.maxraftstate = maxraftstate
         self._gids = tuple(range(FIRST_GID, FIRST_GID + groups))
-        self.delays = Delays(self.net, self._routes, self._note, trial.seed)
+        self.delays = Delays(self.net, self._routes, self._note, self._observer, trial.seed)
         trial.servers_of_groups = self._numbers_of_groups
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():

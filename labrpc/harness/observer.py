@@ -10,6 +10,7 @@ import labrpc
 __tracebackhide__ = True
 
 CheckProgress = Literal["began", "retry", "passed", "failed", "ended"]
+Detention = Literal["held", "dropped"]
 
 
 class TrialObserver(labrpc.Observer, Protocol):
@@ -49,6 +50,9 @@ class TrialObserver(labrpc.Observer, Protocol):
 
     def partitioned(self, one: list[int], other: list[int]) -> None:
         """The harness is about to connect the servers within each of two sides, but not across them."""
+
+    def detained(self, request: labrpc.Request, is_reply: bool, how: Detention) -> None:
+        """A scenario is about to hold or to drop a request, or its reply. A delayed message counts as held."""
 
     def saved(self, server: int, incarnation: int, state: bytes, snapshot: bytes) -> None:
         """The server saved its state, its snapshot or both. These are the current contents of its persister."""

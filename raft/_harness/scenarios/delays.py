@@ -33,6 +33,7 @@ from typing import Literal, NamedTuple
 import labgob
 import labrpc
 from labrpc.harness.links import Routes
+from labrpc.harness.observer import TrialObserver
 
 __tracebackhide__ = True
 
@@ -112,16 +113,20 @@ class _Held:
 class Delays:
     """The held messages and the slow services of a cluster.
 
-    `note` is called with a line for the trial's log, and perhaps its LogLineKind. `seed` decides the random delays.
+    `note` is called with a line for the trial's log, and perhaps its LogLineKind. `observer` learns of each held or
+    dropped message. `seed` decides the random delays.
     """
 
-    def __init__(self, net: labrpc.Network, routes: Routes, note: Callable[..., None], seed: str = "") -> None:
+    def __init__(
+        self, net: labrpc.Network, routes: Routes, note: Callable[..., None], observer: TrialObserver, seed: str = ""
+    ) -> None:
         self.has_ended_with_one_way_cut = False
         self.snapshot_intervals: dict[int, int] = {}  # by server, from `snapshot_every`
         self.snapshot_indices: dict[int, Collection[int]] = {}  # by server, from `snapshot_at`
         self._net = net
         self._routes = routes
         self._note = note
+        self._observer = observer
         self._rng = random.Random(f"{seed}:delays")
         self._on_reply: Callable[[Message], None] = lambda reply: None
         self._on_request: Callable[[Message], None] = lambda request: None
@@ -209,6 +214,10 @@ class Delays:
         """Like `filtering`, but for the rest of the test."""
         self._filter = may_pass
         self._net.detain = self._detain
+
+    def report_held(self, message: Message) -> None:
+        """Tell the trial's observer that a filter is about to hold a message by itself."""
+        self._observer.detained(message.request, message.is_reply, "held")
 
     def count_held(self, senders: Collection[int], receivers: Collection[int]) -> int:
         """Return the number of held messages from these senders to these receivers."""
@@ -368,6 +377,7 @@ class Delays:
             self._on_request(message)
         may_pass = self._filter
         if may_pass and not may_pass(message):
+            self._observer.detained(request, is_reply, "dropped")
             time.sleep(LOSS_TIME)
             return False
         if not self._holds:
@@ -378,6 +388,7 @@ class Delays:
                 return True
             if not hold.drops:
                 self._held.append(held := _Held(sender, request, receiver))
+        self._observer.detained(request, is_reply, "dropped" if hold.drops else "held")
         if hold.drops:
             time.sleep(LOSS_TIME)
             return False

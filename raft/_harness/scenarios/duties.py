@@ -312,6 +312,7 @@ def _intercepting(group: RaftGroup, lets_pass: Callable[[int, int], bool]) -> It
 
     def detain(request: labrpc.Request, is_reply: bool) -> bool:
         if not is_reply and request.endname in links and not lets_pass(*links[request.endname]):
+            group._cluster._observer.detained(request, is_reply, "dropped")
             return False
         return before is None or before(request, is_reply)
 

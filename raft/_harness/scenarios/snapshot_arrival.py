@@ -274,6 +274,7 @@ class SnapshotArrival:
         for request in self._collected:
             if not request.is_held and request.matches(message):
                 request.is_held = True
+                self._delays.report_held(message)
                 return request.gate.wait(labrpc.LONG_DELAY_MS) and request.arrives
         return False
 

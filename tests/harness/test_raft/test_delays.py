@@ -10,6 +10,7 @@ from dataclasses import dataclass
 import pytest
 
 import labrpc
+from labrpc.harness.observer import NoObserver
 from raft._harness.scenarios import delays
 from raft._harness.scenarios.delays import Delays
 
@@ -41,7 +42,7 @@ class Cluster:
             self.net.Connect(name, name[1])
             self.net.Enable(name, True)
         self.rafts = [self.start(i) for i in range(3)]
-        self.delays = Delays(self.net, {name: name for name in self.ends}, lambda line, kind="": None)
+        self.delays = Delays(self.net, {name: name for name in self.ends}, lambda line, kind="": None, NoObserver())
         self.results: dict[str, bool] = {}
 
     def start(self, i: int) -> Raft:
@@ -192,5 +193,7 @@ def test_reply_to_a_client_can_be_held(cluster: Cluster) -> None:
 )
 def test_note_numbers_clients_as_the_report_does(senders: list[int], names: str) -> None:
     notes: list[str] = []
-    Delays(labrpc.MakeNetwork(random.Random(1)), {}, lambda line, kind="": notes.append(line)).release(senders)
+    Delays(labrpc.MakeNetwork(random.Random(1)), {}, lambda line, kind="": notes.append(line), NoObserver()).release(
+        senders
+    )
     assert notes == [f"release the held messages from {names}"]

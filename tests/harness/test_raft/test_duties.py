@@ -38,7 +38,7 @@ class Cluster:
 
     def passes(self, sender, receiver, is_reply=False):
         """Send a message, and return whether the network delivers it."""
-        return self.cfg.net.detain(SimpleNamespace(endname=self.cfg._endnames[sender][receiver]), is_reply)
+        return self.cfg.net.detain(SimpleNamespace(endname=self.cfg._endnames[sender][receiver], number=0), is_reply)
 
     def stand_for_election(self, server):
         self.set_state(server, self.rafts[server].state[0] + 1, False)
