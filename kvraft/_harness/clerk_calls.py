@@ -22,7 +22,7 @@ class ClerkCall:
     sent: float
     ended: float = math.inf  # infinite if the Call had not returned when the test ended
     reply: bytes | None = None  # encoded; None if the Call returned False
-    is_echo: bool = False  # whether the harness has repeated the request, and not the clerk
+    echo_of: Operation | None = None  # if the harness has repeated the request: the operation that first sent it
 
     @property
     def method(self) -> str:

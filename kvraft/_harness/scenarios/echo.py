@@ -38,7 +38,7 @@ class Echo:
     def __init__(self, cfg: ClerkConfig, groups: Sequence[range]) -> None:
         self._cfg = cfg
         self._groups = groups
-        self._calls = [call for call in cfg._trial.clerk_calls if not call.is_echo]
+        self._calls = [call for call in cfg._trial.clerk_calls if call.echo_of is None]
         self._originals: dict[tuple[int, str, bytes], list[ClerkCall]] = defaultdict(list)  # by clerk and request
         for call in self._calls:
             self._originals[call.clerk, call.method, call.args].append(call)
@@ -83,11 +83,11 @@ class Echo:
         operation = originals[-1].operation
         original = _reply_with_result(originals)
         if original is None:
-            end.carry_for(operation, request, is_echo=True)
+            end.carry_for(operation, request, echo_of=operation)
             return
         field, other_fields = original
         get = replace(operation, value="", returned=math.inf)
-        answer = end.carry_for(get, request, is_echo=True)
+        answer = end.carry_for(get, request, echo_of=operation)
         reply = _fields_of(answer)
         value = reply.pop(field, "")  # an empty string is not sent
         is_accepted = reply == other_fields or (not value and (request.method, reply) in self._for_missing_keys)

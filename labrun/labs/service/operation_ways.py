@@ -29,27 +29,33 @@ class ServiceTrial(Protocol):
 def describe_operations(services: Sequence[ServiceIndex], trial: ServiceTrial) -> dict[str, Any]:
     """Return the fields "operations" and "suspects". `services` has the index of each group."""
     harness = trial.evidence.harness
+    of_clerks = (call.operation for call in harness.clerk_calls if call.echo_of is None)
+    known = {id(each): each for each in (*harness.history, *getattr(harness, "controller_history", ()), *of_clerks)}
+    operations = sorted(known.values(), key=lambda operation: operation.called)
     calls = defaultdict(list)  # by the id of an operation
     for call in harness.clerk_calls:
-        calls[id(call.operation)].append(call)
-    of_clerks = (call.operation for call in harness.clerk_calls if not call.is_echo)
-    known = [*harness.history, *getattr(harness, "controller_history", ()), *of_clerks]
-    operations = sorted({id(each): each for each in known}.values(), key=lambda operation: operation.called)
+        # The echo of a Get joins the history only if it gets a result. Otherwise it is shown with the original.
+        calls[id(call.operation if id(call.operation) in known else call.echo_of)].append(call)
     other_requests = _unrecorded_requests(trial.evidence)
 
     described = []
     for operation in operations:
         own = calls[id(operation)]
         clerk = -1 - (own[0].clerk if own else operation.client)
-        others = _during(operation, other_requests[clerk])
-        entries = (entry for service in services for entry in service.entries(operation))
+        echoes = [call.request.number for call in own if call.echo_of is not None]
+        is_echo = bool(own) and len(echoes) == len(own)
+        others = () if is_echo else _during(operation, other_requests[clerk])
+        starts = set()
+        for each in {id(each): each for each in (operation, *(call.operation for call in own))}.values():
+            starts |= {entry.took.number for service in services for entry in service.entries(each)}
         way = {
             "client": operation.client,
             "clerk": clerk,
             "called": operation.called,
             "returned": operation.returned if operation.returned < math.inf else None,
             "calls": sorted([call.request.number for call in own] + [sent.call for sent in others]),
-            "starts": sorted(entry.took.number for entry in entries),
+            "echoes": echoes,
+            "starts": sorted(starts),
         }
         described.append(_in_words(operation) | way)
 
@@ -77,10 +83,12 @@ def _suspects(service: ServiceIndex, trial: ServiceTrial) -> list[AnyOperation]:
         return [operation for operation in service.operations if _is_served_by_minority(service, operation)][:1]
     if evidence.failure != "wrong result":
         return []
+    result = trial.wrong_result
+    if result and result.write:  # the likely causes are about these two
+        return [result.read, result.write]
     if contradiction := first_contradiction(evidence.harness.history):
         return [contradiction.get, contradiction.write]
-    result = trial.wrong_result
-    return [result.read, result.write] if result else []
+    return [result.read] if result else []
 
 
 def _is_served_by_minority(service: ServiceIndex, operation: AnyOperation) -> bool:

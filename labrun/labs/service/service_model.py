@@ -91,10 +91,13 @@ class ServiceIndex:
 
         self._calls: dict[int, list[ClerkCall]] = defaultdict(list)  # by the id of an operation
         self._of_clerks: dict[int, list[AnyOperation]] = defaultdict(list)
+        self._echoes: list[ClerkCall] = []
         for call in self.harness.clerk_calls:
             if call.operation.kind not in (self.read_kind, *self.write_kinds):
                 continue  # part 4B has the operations of two services
-            if id(call.operation) not in self._calls:
+            if call.echo_of is not None:  # the echo of a Get is an operation of its own, but none of the clerk's
+                self._echoes.append(call)
+            elif id(call.operation) not in self._calls:
                 self._of_clerks[call.clerk].append(call.operation)
             self._calls[id(call.operation)].append(call)
         self.operations: list[AnyOperation] = [calls[0].operation for calls in self._calls.values()]  # with Calls
@@ -107,17 +110,12 @@ class ServiceIndex:
         self.log = self._applied_entries_by_index()
 
     def _applied_entries_by_index(self) -> dict[int, AcceptedEntry]:
-        """Choose for each index the entry whose command the servers have applied, and tell it who has."""
-        rivals: dict[int, list[AcceptedEntry]] = defaultdict(list)
-        for entry in self._all_entries:
-            rivals[entry.index].append(entry)
+        """Return for each index the entry whose command the servers have applied, and tell it who has."""
+        entries = {entry.took.number: entry for entry in self._all_entries}
         log = {}
-        for index in sorted(self.trial.put.keys() & rivals.keys()):
-            applied = self.trial.put[index]
-            command = _words(next(iter(applied.values())).command)
-            entry = max(rivals[index], key=lambda rival: (_words(rival.took.command) == command, rival.took.term or 0))
-            entry.applied = applied
-            log[index] = entry
+        for index, took in self.trial.applied_starts.items():
+            log[index] = entries[took.number]
+            log[index].applied = self.trial.put[index]
         return log
 
     # --- what depends on the operations ---
@@ -244,7 +242,7 @@ class ServiceIndex:
         is_named_read = kinds == [self.read_kind]
         with_value: dict[str, list[ClerkCall]] = defaultdict(list)  # several clerks may write one value
         without_value = []
-        for operation in self._recent_operations(took.time):
+        for operation in self._operations_in_question(took):
             value = self.written_value(operation)
             waiting = [call for call in self.calls(operation) if _waits_during(call, took) or is_in_handler(call)]
             if not value:
@@ -272,11 +270,20 @@ class ServiceIndex:
         event = state.last_rpc_event(state.recording.origins[took.number])
         return self.trial.evidence.all_calls.get(event.call) if isinstance(event, j.Began) else None
 
-    def _recent_operations(self, time: float) -> Iterator[AnyOperation]:
-        """Yield the last two operations that each clerk had begun at a time (s). A request may arrive late."""
+    def _operations_in_question(self, took: j.Took) -> list[AnyOperation]:
+        """Return the operations for which a server may have called Start.
+
+        These are the last two that each clerk had begun, because a request may arrive late, and those that are echoed.
+        """
+        found = {}  # by id
         for operations in self._of_clerks.values():
-            end = bisect.bisect(operations, time + CLOCK_SKEW, key=lambda operation: operation.called)
-            yield from operations[max(0, end - 2) : end]
+            end = bisect.bisect(operations, took.time + CLOCK_SKEW, key=lambda operation: operation.called)
+            for operation in operations[max(0, end - 2) : end]:
+                found[id(operation)] = operation
+        for call in self._echoes:
+            if _waits_during(call, took):
+                found[id(call.operation)] = call.operation
+        return list(found.values())
 
 
 class ServiceModel(RaftModel):

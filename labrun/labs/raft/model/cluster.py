@@ -33,6 +33,13 @@ class SentEntry(NamedTuple):
     encoded: msgspec.Raw
 
 
+class VoteReply(NamedTuple):
+    """A delivered reply to RequestVote. It may be a vote unless it is a plain refusal."""
+
+    voter: int
+    event: int  # the number of its delivery
+
+
 @dataclass(slots=True, eq=False)
 class Leader:
     """The messages of a leader in one term, and the entries that its followers have."""
@@ -169,11 +176,17 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
         self.first_seen: dict[int, int] = {0: 0}  # by term: the number of the first event with it
         self.term_sent: dict[int, int] = defaultdict(int)  # by server: the highest term in its requests
         self.leader_of: dict[tuple[int, int], Leader] = {}  # by term and server
+        self.votes: dict[tuple[int, int], list[VoteReply]] = defaultdict(list)  # by candidate and term
         self.snapshot_of: dict[int, int] = defaultdict(int)  # by server: the last index that its snapshots may cover
         self._made_snapshots: set[tuple[int, int]] = set()  # the index and the size of each, by any service
         self._marks_of_others: set[tuple[str, Any]] = set()  # see `_is_from_a_leader`
         self._campaigns: set[tuple[int, int]] = set()  # each term and server with a request for a vote
         self._unknown_requests: dict[tuple[int, int], j.Sent] = {}  # by the sender's term and number: the first one
+
+    def voters(self, act: j.OfServer, term: int) -> list[int]:
+        """Return the servers whose votes for a term a server may have had before one of its acts, including itself."""
+        others = {vote.voter for vote in self.votes[act.server, term] if vote.event < act.number}
+        return sorted({act.server, *others})
 
     def may_have_won(self, server: int, term: int, before: j.Event) -> bool:
         """Whether a server may have acted as a term's leader before an event. An unknown method may be a heartbeat.
@@ -266,6 +279,8 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
         call = super().see_delivered(e)
         if call and (term := call.reply.term) and term > 0 and term not in self.first_seen:
             self.first_seen[term] = e.number
+        if call and call.known_kind == "vote" and (call.reply.votegranted is not False or call.reply.says_more):
+            self.votes[call.sent.server, call.term].append(VoteReply(call.sent.to, e.number))
         return call
 
     def see_said(self, e: j.Said) -> None:

@@ -120,6 +120,21 @@ class History(ClusterModel):
         """The index and the term of each command that Start has accepted."""
         return {(took.index, took.term) for took in self.accepted}
 
+    @functools.cached_property
+    def applied_starts(self) -> dict[int, j.Took]:
+        """By index, in order: the call of Start whose entry the servers have applied.
+
+        Several leaders may have accepted a command for one index, even the same command. Then the newest term counts.
+        """
+        rivals: dict[int, list[j.Took]] = defaultdict(list)
+        for took in self.accepted:
+            rivals[took.index or 0].append(took)
+        starts = {}
+        for index in sorted(self.put.keys() & rivals.keys()):
+            command = str(next(iter(self.put[index].values())).command)
+            starts[index] = max(rivals[index], key=lambda took: (str(took.command) == command, took.term or 0))
+        return starts
+
     def as_sent(self, name: str, index: int | None) -> int:
         """Return the value that the solution sends for an index in one of the paper's fields."""
         return self.conventions.numbering(name).to_value(index or 0)

@@ -29,7 +29,6 @@ class Elections:
         # By candidate and term:
         self._candidacies: dict[tuple[int, int], j.Event] = {}  # its RequestVote to the last peer
         self._electors: dict[tuple[int, int], set[int]] = defaultdict(set)  # the servers that it has asked
-        self._supporters: dict[tuple[int, int], Counter[int]] = defaultdict(Counter)  # replies that may be votes
         self._late_votes: dict[tuple[int, int], RaftCall] = {}  # a vote for an older term that has arrived in this one
         self._withdrawals: dict[tuple[int, int], _Withdrawal] = {}
 
@@ -63,7 +62,7 @@ class Elections:
         only suspected unless the server has asked all others, and sends as a leader.
         """
         candidacy = e.server, term
-        voters = sorted({*self._supporters[candidacy], e.server})
+        voters = self._cluster.voters(e, term)
         if candidacy not in self._electors or len(voters) > self._cluster.n // 2 or self._cluster.calls_other_methods:
             return
         asked = self._candidacies.get(candidacy)
@@ -78,7 +77,7 @@ class Elections:
         )
 
     def _ask_about_counting(self, term: int, e: j.Sent | j.Said) -> str:
-        supporters = self._supporters[e.server, term]
+        supporters = Counter(vote.voter for vote in self._cluster.votes[e.server, term])
         if late := self._late_votes.get((e.server, term)):
             return f"did it count the vote for term {late.term} that arrived at {time_of(late.delivered)}?"
         if e.server in supporters:
@@ -100,10 +99,8 @@ class Elections:
                 self._check_own_vote(e.server, term, vote.server, vote, e)
 
     def see_reply(self, call: RaftCall, reply: RaftMessage) -> None:
-        """Note any reply to RequestVote. It may be a vote unless it is a plain refusal."""
+        """Note a vote that arrives in a later term."""
         candidate, newest = call.sent.server, self._cluster.term_sent[call.sent.server]
-        if reply.votegranted is not False or reply.says_more:
-            self._supporters[candidate, call.term][call.sent.to] += 1
         if reply.votegranted and call.term < newest:
             self._late_votes[candidate, newest] = call
 
