@@ -13,7 +13,7 @@ import bisect
 import functools
 import math
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Literal
 
 from kvraft._harness.contradictions import Contradiction, find_contradiction, first_contradiction
@@ -72,7 +72,14 @@ def judge(
 def _search(
     operations: Sequence[Operation], max_steps: int, pause: Callable[[], object] = lambda: None
 ) -> SearchResult:
-    return check(operations, _Store(operations), max_steps, pause)
+    result = check(operations, _Store(operations), max_steps, pause)
+    if result.verdict != "illegal":
+        return result
+    # An operation that has never returned can follow any order, although it may never have taken effect.
+    order = list(result.order)
+    while order and operations[order[-1]].returned == math.inf:
+        order.pop()
+    return replace(result, order=tuple(order))
 
 
 def describe(history: Iterable[Operation], judgement: Judgement | None = None) -> dict[str, Any]:
@@ -81,7 +88,6 @@ def describe(history: Iterable[Operation], judgement: Judgement | None = None) -
     operations   client, kind, value, time of the call, time of the return (None: it did not return), and position in
                  the order that the checker found, from 0 (-1: the order does not contain the operation)
     candidates   indexes in `operations`: one of these operations would have to come next in the order, but none can
-    state        the key's value after the operations in the order
     left_out     the number of operations that are not in `operations`
 
     `operations` has at most MAX_DESCRIBED operations: those called closest in time to the end of the order, or the
@@ -97,11 +103,6 @@ def describe(history: Iterable[Operation], judgement: Judgement | None = None) -
     operations, result = judgement.operations, judgement.result
     assert result is not None
     positions = {number: position for position, number in enumerate(result.order)}
-    state = ""
-    for number in result.order:
-        operation = operations[number]
-        if operation.kind != "Get":
-            state = operation.value if operation.kind == "Put" else state + operation.value
     order_end = operations[result.order[-1]].called if result.order and judgement.verdict != "ok" else 0.0
     shown = sorted(range(len(operations)), key=lambda i: abs(operations[i].called - order_end))[:MAX_DESCRIBED]
     shown.sort(key=lambda i: operations[i].called)
@@ -121,7 +122,6 @@ def describe(history: Iterable[Operation], judgement: Judgement | None = None) -
             for i, o in ((i, operations[i]) for i in shown)
         ],
         "candidates": [shown.index(i) for i in result.candidates if i in shown],
-        "state": _tail(state),
         "left_out": len(operations) - len(shown),
     }
 

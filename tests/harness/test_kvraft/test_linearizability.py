@@ -250,10 +250,15 @@ def test_description_shows_illegal_key_and_end_of_its_order():
     pending = Operation("Append", "k", "b", 2, 0.5)
     history = [put("a", 0, 1), get("a", 2, 3), pending, get("", 4, 5), put("c", 0, 1, key="1"), get("c", 2, 3, key="1")]
     described = describe(history)
-    assert (described["key"], described["verdict"], described["state"]) == ("k", "illegal", "a")
+    assert (described["key"], described["verdict"]) == ("k", "illegal")
     kinds = [(kind, returned, place) for _, kind, _, _, returned, place in described["operations"]]
     assert kinds == [("Put", 1, 1), ("Append", None, 0), ("Get", 3, 2), ("Get", 5, -1)]  # b may have come first
     assert 3 in described["candidates"]
+
+
+def test_order_of_an_illegal_history_does_not_end_with_a_write_that_never_returned():
+    history = [put("a", 0, 1), put("b", 2, 3), Operation("Put", "k", "c", 2, 3.5), get("a", 4, 5)]
+    assert [place for *_, place in describe(history)["operations"]] == [0, 1, -1, -1]
 
 
 def test_description_of_legal_history_shows_busiest_key():
