@@ -17,10 +17,12 @@ Guarantees:
 - A page opens on the operations that conflict, or else on the events of the likely cause. Without any, it opens at the
   first broken rule of the paper, or else at the failure, and shows the two elections before it and the check that
   failed; otherwise it shows the whole trial. An address with a fragment opens the view that it describes.
-- Each of several groups is folded into one lane, except the groups of the failure and of its first cause.
+- That view includes the heartbeats, held messages and stalls behind the likely cause (cause.js).
+- Each of several groups is folded into one lane, except the groups of the failure, of its first cause, and of the
+  server that has answered the operation in question.
 
 The lab's Narrator (labwatch.views.narrator) supplies roles, logs and the words for messages. The page consists of
-picture.html, picture.css, loader.js and the SCRIPTS, which are joined and compressed. There is no build step.
+picture.html and loader.js, and compressed, of picture.css and the joined SCRIPTS. There is no build step.
 """
 
 from __future__ import annotations
@@ -30,7 +32,7 @@ import hashlib
 import html
 import re
 import zlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from importlib.resources import files
 from pathlib import Path
@@ -40,6 +42,7 @@ import msgspec
 
 from labwatch.journal import Event, Journal
 from labwatch.picture.data import DrawnCall, Mark, PictureData
+from labwatch.picture.disturbances import detentions_of
 from labwatch.picture.field_data import field_data
 from labwatch.picture.header import Head, read_head
 from labwatch.picture.operations import operations_data
@@ -51,6 +54,8 @@ from labwatch.views.narrator import LogLayout, Narrator
 SCRIPTS = (
     "model.js",
     "draw.js",
+    "disturbances.js",
+    "cause.js",
     "groups.js",
     "tracks.js",
     "operations.js",
@@ -87,21 +92,34 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
 
 
 def page_of_trial(
-    journal: Journal, header: dict[str, Any], recording: Recording | None, narrator: type[Narrator[Any]]
+    journal: Journal,
+    header: dict[str, Any],
+    recording: Recording | None,
+    narrator: type[Narrator[Any]],
+    reword_float: Callable[[str], str] = str,
 ) -> str:
-    """Return the page for a trial of this process. Its events need no conversion, and its long messages are whole."""
+    """Return the page for a trial of this process. Its events need no conversion, and its long messages are whole.
+
+    `reword_float` gets the text of each float in the servers' fields, which may be the reading of a simulated clock.
+    """
     events = journal.events
-    return _page(read_head(decode_line(journal.first_line(events, header))), events, recording, narrator)
+    return _page(read_head(decode_line(journal.first_line(events, header))), events, recording, narrator, reword_float)
 
 
-def _page(head: Head, events: Sequence[Event], recording: Recording | None, narrator: type[Narrator[Any]]) -> str:
+def _page(
+    head: Head,
+    events: Sequence[Event],
+    recording: Recording | None,
+    narrator: type[Narrator[Any]],
+    reword_float: Callable[[str], str] = str,
+) -> str:
     left_out = 0
     trial = PictureData(head, events, narrator)
     logs = StandInLogs(events, [group.numbers for group in trial.groups])
     if logs.changes:
-        fields = _encoded_fields(logs.added_to(recording), trial, logs.layout)
+        fields = _encoded_fields(logs.added_to(recording), trial, reword_float, logs.layout)
     else:
-        fields = _encoded_fields(recording, trial)
+        fields = _encoded_fields(recording, trial, reword_float)
     while True:
         data = _packed(trial, left_out, fields)
         if len(data) <= MAX_DATA or left_out == len(events):
@@ -134,11 +152,13 @@ def write(path: Path, page: str) -> None:
     path.write_text(page, encoding="utf-8")
 
 
-def _encoded_fields(recording: Recording | None, trial: PictureData, log: LogLayout | None = None) -> bytes:
+def _encoded_fields(
+    recording: Recording | None, trial: PictureData, reword_float: Callable[[str], str], log: LogLayout | None = None
+) -> bytes:
     """Return the last changes of fields that fit into MAX_FIELDS, as JSON."""
     most = len(recording.changes) if recording else 0
     while recording and most:
-        fields = msgspec.json.encode(field_data(recording, trial, most, log))
+        fields = msgspec.json.encode(field_data(recording, trial, most, log, reword_float))
         size = len(fields) if len(fields) < MAX_FIELDS // 2 else len(_compressed(fields))
         if size <= MAX_FIELDS:
             return fields
@@ -155,10 +175,13 @@ def _packed(trial: PictureData, left_out: int, fields: bytes) -> str:
         "how": MODES.get(head.mode, head.mode),
         "left_out": head.dropped + left_out,
         "failed": next((alarm.time for alarm in alarms if alarm.kind == "failure"), None),
-        "passed": head.cause in ("paper", "race") and trial.failed is None,  # the lab's test, though not the trial
+        # Whether the lab's test has passed, though not the trial. A scenario is no test of the lab.
+        "passed": head.cause in ("paper", "race") and trial.failed is None and not head.scenario,
         "alarms": alarms,
         "excerpts": head.excerpts,
         "cause_period": trial.cause_period,
+        "first_cause": trial.first_cause,
+        "detentions": list(detentions_of(trial.narration.calls.values(), trial.end)),
         "protocol": trial.protocol,
         "servers": trial.servers + trial.has_clients,  # the lanes
         "has_clients": trial.has_clients,
@@ -182,7 +205,7 @@ def _packed(trial: PictureData, left_out: int, fields: bytes) -> str:
 
 # The fields of the journal's header and of the trial that the page gets unchanged.
 HEAD = ("test", "message", "seed", "solution", "repeat", "recorded_facts", "causes", "unsent", "interrupted", "walk")
-TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "snapshots", "groups")
+TRIAL = ("threads", "stuck", "idle", "begin", "end", "network", "story", "checks", "snapshots", "groups", "stalls")
 
 
 def _columns(
@@ -230,8 +253,8 @@ def _shared_parts() -> dict[str, str]:
     """Return the parts that are the same in all pages."""
     scripts, styles = sources()
     policy = f"default-src 'none'; script-src {scripts}; style-src {styles}; {MORE_POLICY}"
-    packed = _compressed(_script().encode())
-    return {"policy": policy, "style": _style(), "packed": packed, "loader": _read("loader.js")}
+    style, packed = _compressed(_style().encode()), _compressed(_script().encode())
+    return {"policy": policy, "style": style, "packed": packed, "loader": _read("loader.js")}
 
 
 def _compressed(data: bytes) -> str:

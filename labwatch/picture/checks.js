@@ -37,8 +37,11 @@ function drawChecks(painter) {
     c.fillRect(x + width - CHECK.narrow, y, CHECK.narrow, CHECK.bar);
     for (const attempt of check.attempts) drawAttempt(painter, attempt, y + CHECK.bar + 1);
   }
-  c.font = `11px ${FONT}`;
-  bars.forEach(({ check, x, y, width }, k) => {
+  // Many checks at a time share the last row. The one that has failed gets its words first.
+  const hasFailed = ([, { check }]) => check.verdict === "failed";
+  for (const [k, { check, x, y, width }] of [...bars.entries()].sort((a, b) => hasFailed(b) - hasFailed(a))) {
+    for (const attempt of check.attempts) labelAttempt(painter, attempt, y + CHECK.bar + 1);
+    c.font = `11px ${FONT}`;
     const next = bars.slice(k + 1, k + 20).find((bar) => bar.y === y)?.x ?? painter.layout.width;
     const title = checkTitle(check);
     // The text stands behind a narrow bar if there is more room.
@@ -49,8 +52,8 @@ function drawChecks(painter) {
     const texts = [isRoomy ? painter.fitted(full, room) : full, title, title.replace(/ on \d+ servers$/, "")];
     const text = texts.find((t) => painter.textWidth(t) <= room + 4);
     c.fillStyle = theme.ink;
-    c.fillText(text ?? painter.fitted(title, room), x + 4 + (behind ? width : 0), y + CHECK.bar / 2 + 0.5);
-  });
+    painter.putText(text ?? painter.fitted(title, room), x + 4 + (behind ? width : 0), y + CHECK.bar / 2 + 0.5, null);
+  }
 }
 
 // The part of a period that is in view, as a bar that is wide enough to be seen.
@@ -67,9 +70,16 @@ function drawAttempt(painter, attempt, y) {
   const { x, width } = barOf(painter, begin, end);
   c.fillStyle = theme.candidate;
   c.fillRect(x, y, width - 1, CHECK.attempts - 1);
+}
+
+function labelAttempt(painter, attempt, y) {
+  const { c, theme } = painter;
+  const [begin, end] = attempt;
+  if (end < painter.begin || begin > painter.end) return;
+  const { x, width } = barOf(painter, begin, end);
   c.font = `10px ${FONT}`;
   c.fillStyle = theme["on-candidate"];
-  c.fillText(painter.fitted(attemptText(attempt), width - 8), x + 4, y + CHECK.attempts / 2);
+  painter.putText(painter.fitted(attemptText(attempt), width - 8), x + 4, y + CHECK.attempts / 2, null);
 }
 
 function drawCheckNames(painter) {

@@ -17,7 +17,7 @@ function connectTools(picture) {
   if (trial.hasCallsOfKey) byId("one-key").textContent = `only key ${quoted(trial.key)}`;
   byId("failure").hidden = !trial.alarms.length;
   const names = { vote: "votes", entries: "entries", heartbeat: "heartbeats", snapshot: "snapshots", other: "other" };
-  Object.assign(names, { repeat: "repeated", client: "client calls", between: "between groups" });
+  Object.assign(names, { repeat: "repeated", client: "client calls", between: "between groups", held: "held", dropped: "dropped", echo: "echoes" });
   for (const kind of KINDS) {
     const count = trial.messages.kind.filter((k) => k === kind).length;
     if (!count) continue;
@@ -215,6 +215,7 @@ async function start() {
   picture.setLogs(Boolean(trial.fields?.log?.indices.length)); // resizes, too: the header has its height now
   if (trial.groups.length && !trial.walk && picture.painter.layout.lane < LANE.roomy) picture.setLogs(false);
   picture.open();
+  if (!location.hash) picture.scrollToLane(answeringServer(trial) ?? serverOfCause(trial));
   connectAddress(picture);
   picture.drawNow();
   picture.drawn = performance.now(); // ms since the page was asked for

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import functools
 import re
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Literal
 
@@ -93,6 +92,14 @@ class Mark(msgspec.Struct):
     text: str
 
 
+class StallBar(msgspec.Struct):
+    """A stall of a thread."""
+
+    mark: int  # the position of the mark at its beginning
+    end: int
+    is_needed: bool  # whether the failure needs stalls at its line
+
+
 class EntryMarks(msgspec.Struct):
     """The way of a command through the log, as positions among the marks."""
 
@@ -139,6 +146,7 @@ class PictureData:
         self.protocol = narrator.protocol
         self.narration = narrate(narrator, events, [group.numbers for group in self.groups])
         self.marks: list[Mark] = []
+        self.stalls: list[StallBar] = []
         self.story: list[tuple[int, int, str, str]] = []  # number, time, text, topic
         self.checks: list[CheckBar] = []
         self._open_checks: dict[int, CheckBar] = {}
@@ -153,11 +161,13 @@ class PictureData:
         self._wanted = {number for rule in head.broken for number in rule.events}  # events that broken rules name
         self._places: dict[int, EventPosition] = {}  # by event: only those in `_wanted`
         self._differs: Alarm | None = None  # the first command that differs from another server's at its index
-        self._applied: dict[tuple[int, int], list[tuple[int, str]]] = defaultdict(list)  # by group and index
+        self._first_applied: dict[tuple[int, int], tuple[Mark, str]] = {}  # by group and index; with the command
+        self._applied_marks: dict[int, int] = {}  # by the number of the event: the position among the marks
         self._accepted: dict[int, tuple[int, j.Took]] = {}  # by the number of the event
         self.begin = microseconds(events[0].time) if events else 0  # the time of the first event in the journal
         self.end = self._read(events)  # when clean-up begins, or the journal ends
         self._client_of = {call: operation.client for operation in head.operations for call in operation.calls}
+        self._echoes = {call for operation in head.operations for call in operation.echoes}
         self.messages = [self._message(call) for call in self.narration.calls.values()]
         self.has_clients = any(message.server == self.servers for message in self.messages)
         for check in self._open_checks.values():
@@ -215,6 +225,14 @@ class PictureData:
     @property
     def cause_period(self) -> list[int]:
         return list(map(from_header, self.head.cause_period or ()))
+
+    @property
+    def first_cause(self) -> dict[str, list[int]] | None:
+        cause = self.head.first_cause
+        if cause is None:
+            return None
+        servers = [server for server in cause.servers if 0 <= server < self.servers]
+        return {"servers": servers, "period": list(map(from_header, cause.period))}
 
     @property
     def alarms(self) -> list[Alarm]:
@@ -284,13 +302,18 @@ class PictureData:
         fate = "delivered" if call.delivered else ""
         if call.lost:
             fate = shown(call.lost.why, MAX_TEXT) or "lost"
+        kind = arrow.style
+        if sent.call in self._echoes:
+            kind = "echo"
+        elif call.detained:
+            kind = call.detained[0].how
         return DrawnCall(
             n=sent.number,
             server=sent.server if sent.server >= 0 else self.servers,
             sender=f"client {self._client_of[sent.call]}" if sent.call in self._client_of else j.name_of(sent.server),
             to=sent.to,
             method=sent.request.method,
-            kind=arrow.style,
+            kind=kind,
             term=arrow.term,
             label=arrow.label,
             args=_shown_message(sent.request.args),
@@ -323,10 +346,9 @@ class PictureData:
         if type(e.index) is not int:
             return
         command = _command_of(e)
-        applied = self._applied[self._group_of(e.server), e.index]
-        applied.append((len(self.marks), command))
+        self._applied_marks[e.number] = len(self.marks)
         mark = self._mark(e, e.server, "applied", f"{e.index}: {command}")
-        first, before = self.marks[applied[0][0]], applied[0][1]
+        first, before = self._first_applied.setdefault((self._group_of(e.server), e.index), (mark, command))
         if command != before and self._differs is None:
             self._differs = Alarm(
                 "applied",
@@ -341,17 +363,10 @@ class PictureData:
         if event not in self._accepted:
             return None
         mark, took = self._accepted[event]
-        firsts: dict[tuple[int, bool], int] = {}  # by server, and by whether it has applied this command
-        own_command = _command_of(took)
-        for applied, command in self._applied.get((self._group_of(took.server), took.index or 0), ()):
-            firsts.setdefault((self.marks[applied].server, command == own_command), applied)
-        own = [applied for (_, is_own), applied in firsts.items() if is_own]
-        return EntryMarks(
-            min(took.index or 0, MAX_EXACT),
-            mark,
-            own,
-            [applied for (_, is_own), applied in firsts.items() if not is_own],
-        )
+        fate = self.narration.fate_of_entry(took)
+        applied = [self._applied_marks[put.number] for put in fate.applied]
+        replaced = [self._applied_marks[put.number] for put in fate.replaced]
+        return EntryMarks(min(took.index or 0, MAX_EXACT), mark, applied, replaced)
 
     def _group_of(self, server: int) -> int:
         return max(first for first in self._firsts if first <= server)
@@ -379,8 +394,14 @@ class PictureData:
             self._mark(e, e.server, "printed", text)
 
     def _see_stalled(self, e: j.Stalled) -> None:
-        if e.server is not None:
-            self._mark(e, e.server, "stalled", f"stalls for {e.seconds:.3f} s before {shown(e.place, MAX_TEXT)}")
+        text = f"stalls for {e.seconds:.3f} s before {shown(e.place, MAX_TEXT)}"
+        if e.server is None:
+            self.story.append((e.number, _time(e), f"a thread {text}", ""))
+            return
+        self.stalls.append(
+            StallBar(len(self.marks), from_header(e.time + e.seconds), e.where in self.head.needed_stalls)
+        )
+        self._mark(e, e.server, "stalled", text)
 
     def _see_died(self, e: j.Died) -> None:
         text = shown(f"{e.thread} died: {e.what}, {e.where}", 2 * MAX_TEXT)

@@ -3,13 +3,14 @@
 const ROW = { flags: 22, axis: 20, story: 15, storyRows: 3, network: 12, gap: 8 };
 const LANE = { least: 34, withGroups: 42, roomy: 52, most: 140 }; // px; a lower lane than `roomy` has crowded labels
 const BAND = { unknown: 1, follower: 3, candidate: 7, leader: 9 }; // half of its height, by role
-const DASHES = { vote: [6, 3], method2: [6, 3], other: [8, 3, 2, 3] }; // by kind of message; the others are solid
-const WIDTHS = { vote: 1.4, heartbeat: 0.8, snapshot: 3, method3: 2.4, other: 1.2, repeat: 0.8, client: 1, between: 2 };
+const DASHES = { vote: [6, 3], method2: [6, 3], other: [8, 3, 2, 3], echo: [3, 3] }; // by kind of message; the others are solid
+const WIDTHS = { vote: 1.4, heartbeat: 0.8, snapshot: 3, method3: 2.4, other: 1.2, repeat: 0.8, client: 1, between: 2, held: 2.4, dropped: 1 };
 const WIDTH = 1.6; // of the other kinds
 const FONT = "system-ui, sans-serif";
 const MOST_HEADS = 900; // messages in view, up to which arrows have heads
 const MOST_DASHES = 400; // up to which lines are dashed and dotted, which takes most of the time
 const MOST_LABELS = 80; // up to which they have labels
+const BY_TEST = ["held", "echo", "dropped"]; // the kinds that have labels among any number of messages, in this order
 const MOST_MARKED = 100; // Calls of an operation that are highlighted, beside its last one
 const SLANT = 7; // px by which the arrow of a lost message bends, to tell it from others
 const LONG_WAIT = 20000; // us, from which on a Call or a handler is drawn as a line
@@ -143,7 +144,8 @@ class Painter {
   // The text, shortened to `room` px.
   fitted(text, room) {
     if (this.textWidth(text) <= room) return text;
-    const letters = Math.floor((text.length * room) / this.textWidth(text)) - 1;
+    let letters = Math.floor((text.length * room) / this.textWidth(text)) - 1;
+    while (letters >= 3 && this.c.measureText(`${text.slice(0, letters)}…`).width > room) letters--; // wide ones come first
     return letters < 3 ? "" : `${text.slice(0, letters)}…`;
   }
 
@@ -162,7 +164,7 @@ class Painter {
     c.beginPath();
     c.rect(layout.gutter, 0, layout.width - layout.gutter, layout.height);
     c.clip();
-    this.taken = []; // boxes of text among the lanes
+    this.taken = []; // boxes of text among the checks and the lanes
     this.words = []; // text to write there later, if its place is free
     this.names = []; // roles and terms, whose places are taken: [text, x, y, font, colour, ground]
     this.drawGround();
@@ -175,6 +177,7 @@ class Painter {
     }
     if (this.trial.groups.length || this.trial.has_clients) drawRepeats(this);
     this.collect();
+    for (const server of laneServers(this.trial)) if (!isFolded(this.trial, server)) drawStalls(this, server);
     this.drawWaits();
     this.drawMessages();
     for (const server of this.trial.lanes.keys()) if (!isFolded(this.trial, server)) this.drawMarks(server);
@@ -352,7 +355,8 @@ class Painter {
     const x1 = this.px(m.arrivesAt[i]);
     const request = [x0, y0, reached ? x1 : Math.max(x1, x0 + SLANT), far];
     if (m.repliesAt[i] === NEVER) return [request, null];
-    if (m.isLost[i]) return [request, [x1, y1, x1 + SLANT, y1 + (y0 - y1) * 0.4]];
+    const lostAt = detentionOf(this.trial, i, true)?.how === "held" ? this.px(m.returnsAt[i]) : x1;
+    if (m.isLost[i]) return [request, [x1, y1, Math.max(lostAt, x1 + SLANT), y1 + (y0 - y1) * 0.4]];
     return [request, [this.px(m.repliesAt[i]), y1, this.px(m.returnsAt[i]), y0]];
   }
 
@@ -363,11 +367,11 @@ class Painter {
     const dashed = this.seen <= MOST_DASHES;
     const quiet = this.chosen.operation !== undefined ? 0.3 : this.chosen.message !== undefined ? 0.5 : 1;
     KINDS.forEach((kind, index) => {
-      c.globalAlpha = crowd * quiet * (kind === "client" && this.seen > MOST_LABELS ? 0.5 : 1);
+      c.globalAlpha = crowd * (BY_TEST.includes(kind) ? 0.8 : quiet) * (kind === "client" && this.seen > MOST_LABELS ? 0.5 : 1);
       const { requests, replies, heads, open, losses } = kinds[index];
       c.strokeStyle = c.fillStyle = theme[kind];
       strokeEach(c, requests, WIDTHS[kind] ?? WIDTH, (dashed && DASHES[kind]) || []);
-      strokeEach(c, replies, dashed ? 1.2 : 0.6, dashed ? [1.5, 2.5] : []);
+      strokeEach(c, replies, kind === "held" ? WIDTHS.held : dashed ? 1.2 : 0.6, dashed ? [1.5, 2.5] : []);
       c.fill(heads);
       c.fillStyle = theme.paper;
       c.fill(open);
@@ -472,8 +476,12 @@ class Painter {
       const [x0, y0, x1, y1] = ends;
       const length = Math.abs(y1 - y0);
       const isRequestOfClient = ends === request && isClients(this.trial, m.server[i]);
-      const text = `${isRequestOfClient ? `${senderOf(this.trial, i)}: ` : ""}${this.trial.texts[place]}`;
-      const along = [9, 20, 31].filter((d) => d < length);
+      const sender = isRequestOfClient ? `${m.kind[i] === "echo" ? "echo of " : ""}${senderOf(this.trial, i)}: ` : "";
+      const detention = detentionOf(this.trial, i, ends === reply);
+      const text = `${detentionLabel(detention)}${sender}${this.trial.texts[place]}`;
+      const isCut = detention && x0 < this.layout.gutter && x1 > this.layout.gutter; // it was held before the view begins
+      const hidden = isCut ? (length * (this.layout.gutter - x0)) / (x1 - x0) : 0;
+      const along = (isCut ? [0, 11, 22] : [9, 20, 31]).map((d) => hidden + d).filter((d) => d < length);
       along.some((d) => {
         const x = x0 + ((x1 - x0) * d) / length;
         const beyond = x < this.layout.width && x + 5 + this.textWidth(text) > this.layout.width;
@@ -482,33 +490,43 @@ class Painter {
     }
   }
 
-  // Write text among the lanes if its place is free, and return whether it was.
-  putText(text, x, y) {
+  // Write text if its place is free, and return whether it was. Without a `ground`, the text covers nothing.
+  putText(text, x, y, ground = this.theme.lane) {
     const w = this.textWidth(text);
     const box = [x - 1, y - 6, x + w + 1, y + 6];
     if (!text || this.taken.some((t) => t[0] < box[2] && t[2] > box[0] && t[1] < box[3] && t[3] > box[1]))
       return false;
     this.taken.push(box);
     const colour = this.c.fillStyle;
-    this.c.fillStyle = this.theme.lane;
+    this.c.fillStyle = ground ?? "transparent";
     this.c.fillRect(box[0], box[1], w + 2, 12);
     this.c.fillStyle = colour;
     this.c.fillText(text, x, y);
     return true;
   }
 
-  // Write the labels of messages where there is room. The selected messages come first, then those between groups.
+  // Write the labels of messages where there is room. The messages of the cause and the selected ones come first, then
+  // those that the test has disturbed, and then those between groups.
   drawLabels() {
     const { chosen } = this;
     this.c.font = `10px ${FONT}`;
     this.c.fillStyle = this.theme.muted;
     this.words.forEach((word) => this.putText(...word));
     const isNews = (i) => chosen.operation === undefined || this.trial.messages.kind[i] !== "repeat";
-    const labelled = new Set(this.marked().filter(isNews).toReversed()); // the last Call of an operation has its answer
+    const marked = this.marked().filter(isNews).toReversed(); // the last Call of an operation has its answer
+    const labelled = new Set([...this.messagesOfCause(), ...marked]);
     if (chosen.hover !== undefined) labelled.add(chosen.hover);
+    for (const kind of BY_TEST) {
+      const ofKind = this.inView.subarray(0, this.seen).filter((i) => this.trial.messages.kind[i] === kind);
+      for (const i of ofKind.subarray(0, MOST_LABELS)) labelled.add(i);
+    }
     const all = this.seen <= MOST_LABELS && chosen.operation === undefined ? this.inView.subarray(0, this.seen) : [];
     for (const i of [...all.filter((i) => this.trial.messages.kind[i] === "between"), ...all]) labelled.add(i);
     for (const i of labelled) this.putLabels(i);
+  }
+
+  messagesOfCause() {
+    return this.trial.messagesOfCause.filter((i) => this.trial.messages.shown[i]);
   }
 
   // The selected message, the Calls of the selected operation, or the messages that the selected alarm names.
@@ -547,6 +565,7 @@ class Painter {
       const i = of[j];
       const kind = k.kind[i];
       const x = this.x(k.time[i]);
+      if (kind === "stalled") continue; // it has a bar
       if (x - (last[kind] ?? -99) < (APART[kind] ?? 1)) continue; // it would be drawn over the one before
       last[kind] = x;
       if (kind === "applied") {
@@ -764,6 +783,7 @@ class Painter {
     const { c, theme, chosen, trial } = this;
     const operation = trial.operations[chosen.operation];
     const answer = operation && answerTo(trial, operation);
+    for (const i of this.messagesOfCause()) this.drawPair(i, 3);
     for (const i of this.marked()) this.drawPair(i, operation && i !== answer ? 2 : 4);
     if (chosen.hover !== undefined) this.drawPair(chosen.hover, 3);
     c.strokeStyle = theme.chosen;
@@ -844,7 +864,8 @@ class Painter {
     if (y < layout.top) return findTrack(this, y, time);
     const onBand = Math.abs(y - this.laneY(server)) < 9 || y < this.laneY(server) - layout.lane / 2 + 14;
     if (onBand && isFolded(trial, server)) return { ...lane, time };
-    const mark = onBand ? closest(trial.lanes[server].marks, (i) => trial.marks.time[i], 4) : undefined;
+    const nearMark = onBand ? closest(trial.lanes[server].marks, (i) => trial.marks.time[i], 4) : undefined;
+    const mark = nearMark ?? (isFolded(trial, server) ? undefined : findStall(this, server, x, y));
     if (mark !== undefined) return { mark, server };
     const message = this.nearest(x, y);
     if (message !== undefined) return { message, server, time };
@@ -1032,7 +1053,7 @@ function roleWords(trial, [server, , , role, term, told]) {
   const words = told ? [`told of term ${told}`] : [`${role} · term ${term}`, `term ${term}`, `${term}`];
   const election = trial.elections.find((e) => e.server === server && e.term === term);
   if (election && role === "candidate") words.unshift(`${words[0]} · ${answers(election)}`);
-  if (election?.granted.length && role === "leader") words.unshift(`${words[0]} · elected by ${election.granted.join(", ")}`);
+  if (election?.elected_by?.length && role === "leader") words.unshift(`${words[0]} · elected by ${election.elected_by.join(", ")}`);
   return words;
 }
 
@@ -1040,13 +1061,14 @@ function roleWords(trial, [server, , , role, term, told]) {
 function answers(election) {
   const words = {
     granted: "granted by #",
+    late: "granted later by #",
     refused: "refused by #",
     lost: "requests to # lost",
     waiting: "no answer from #",
   };
   return (
     Object.entries(words)
-      .filter(([how]) => election[how].length)
+      .filter(([how]) => election[how]?.length) // older pages have no late votes
       .map(([how, word]) => word.replace("#", election[how].join(", ")))
       .join("; ") || "no requests yet"
   );

@@ -16,7 +16,7 @@ Equal values have one place, so an entry is stored once for all servers.
 
 from __future__ import annotations
 
-from collections.abc import Hashable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
 from labwatch.picture.data import PictureData
@@ -31,7 +31,7 @@ NONE = -1
 
 
 def field_data(
-    recording: Recording, trial: PictureData, most: int, log: LogLayout | None = None
+    recording: Recording, trial: PictureData, most: int, log: LogLayout | None, reword_float: Callable[[str], str]
 ) -> dict[str, Any] | None:
     """Return the data for the last `most` changes of servers and services, or None if there are no changes.
 
@@ -46,7 +46,7 @@ def field_data(
     if shortened:
         since = changes[-most - 1].time
         changes = [*_values_after(changes[: len(changes) - most]), *changes[len(changes) - most :]]
-    tables = _Tables()
+    tables = _Tables(reword_float)
     owners = [
         {"server": owner.server, "part": owner.part} | tables.columns(of) for owner, of in by_owner(changes).items()
     ]
@@ -83,7 +83,8 @@ def _values_after(changes: Sequence[Change]) -> list[Change]:
 class _Tables:
     """The distinct values, paths and stacks, each with its place."""
 
-    def __init__(self) -> None:
+    def __init__(self, reword_float: Callable[[str], str]) -> None:
+        self._reword_float = reword_float
         self.values: dict[Hashable, int] = {}
         self.paths: dict[Path, int] = {}
         self.stacks: dict[Any, int] = {}
@@ -101,6 +102,8 @@ class _Tables:
         }
 
     def value(self, value: Value) -> int:
+        if isinstance(value, float):
+            return self._place(self._reword_float(value_text(value)))
         if not isinstance(value, (tuple, dict, Object)):
             return self._place(_encodable(value_text(value, MAX_VALUE)))
         if id(value) not in self._containers:

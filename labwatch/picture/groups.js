@@ -53,18 +53,13 @@ function outagesOf(trial, { servers }) {
 
 // --- folding ---
 
-// The groups that are open at first: the group of the failure, and the groups of the first finding and likely cause.
+// The groups that are open at first: those of the failure, the first finding, the likely cause and its stalls, and the
+// answer to the operation in question.
 function groupsToOpen(trial) {
   const located = trial.alarms.find((alarm) => alarm.shows.length)?.shows ?? [];
   const groups = [groupOfFailure(trial), trial.groupOf[located[0]?.server], groupNamedIn(trial, trial.causes[0] ?? "")];
-  return [trial.groupOfCause, ...groups].filter(Boolean);
-}
-
-// The first server that the likely cause names, or else that has run the code which the report shows.
-function serverOfCause({ causes, excerpts = [], servers }) {
-  const texts = [causes[0], ...excerpts.map(([title]) => title)];
-  const server = Number(texts.join("\n").match(/\bserver (\d+)/)?.[1]);
-  return server < servers ? server : undefined;
+  const servers = [answeringServer(trial), ...trial.stallsOfCause.map(({ server }) => server)];
+  return [trial.groupOfCause, ...groups, ...servers.map((server) => trial.groupOf[server])].filter(Boolean);
 }
 
 // The group in which a thread has died, or which the failure names. Without a cause's group, the tracks supply a guess.

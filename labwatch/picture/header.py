@@ -38,7 +38,6 @@ class KeyHistory(msgspec.Struct):
     # checker found (-1: none).
     operations: list[tuple[int, str, str, float, float | None, int]]
     candidates: list[int]
-    state: str = ""
     explanation: str = ""
     left_out: int = 0
 
@@ -87,6 +86,7 @@ class OperationHeader(msgspec.Struct):
     calls: list[int]
     starts: list[int]  # the events in which Start has accepted it
     shard: int | None = None
+    echoes: list[int] = []  # those of its Calls in which the test has repeated the clerk's request
 
 
 class MoveHeader(msgspec.Struct):
@@ -97,6 +97,13 @@ class MoveHeader(msgspec.Struct):
     text: str
     calls: list[int]
     takings: list[tuple[float, Server, str]] = []  # when and where each of the two groups takes the configuration
+
+
+class CauseHeader(msgspec.Struct):
+    """The first likely cause."""
+
+    servers: list[int]  # the main one first
+    period: tuple[float, float]
 
 
 class Head(msgspec.Struct):
@@ -116,6 +123,8 @@ class Head(msgspec.Struct):
     title: str = ""  # the message as one line
     excerpts: list[tuple[str, str]] = []  # each with its title
     cause_period: tuple[float, float] | None = None  # s
+    first_cause: CauseHeader | None = None
+    needed_stalls: list[str] = []  # each "PATH:LINE" at which the failure needs threads to stall
     broken: list[RuleHeader] = []
     races: list[RaceHeader] = []
     history: KeyHistory | None = None
@@ -128,6 +137,7 @@ class Head(msgspec.Struct):
     dropped: int = 0
     interrupted: bool = False  # by Ctrl-C
     walk: bool = False
+    scenario: bool = False  # whether the test is a hunt's written scenario or walk
     # By method: the zero values of args and reply, which are not sent.
     unsent: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {}
 

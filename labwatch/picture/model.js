@@ -2,10 +2,12 @@
 // The data of the trial, and values that are computed from it. Times are in us. This file does not access the DOM.
 
 // The styles of arrows: Raft's messages, the first methods of any other protocol, and the rest. Between groups of Rafts,
-// there are the Calls of servers, the Calls of clients, and the polls and retries of both.
+// there are the Calls of servers, the Calls of clients, and the polls and retries of both. A Call that a
+// scenario has held, dropped or repeated has that style instead.
 const KINDS = [
   ...["vote", "entries", "heartbeat", "snapshot", "method0", "method1", "method2", "method3", "other"],
   ...["repeat", "client", "between"],
+  ...["held", "dropped", "echo"],
 ];
 const ROUTINE = ["heartbeat", "repeat"]; // the kinds that are hidden at first
 const NEVER = -1;
@@ -21,6 +23,7 @@ function prepare(trial) {
   m.returns = Float64Array.from(m.back, (back) => (back === NEVER ? trial.end : back));
   m.isLost = m.fate.map((place) => !["delivered", ""].includes(trial.texts[place]));
   m.isYes = m.answer.map((place) => /^(yes|granted|ok)/.test(trial.texts[place])); // older pages say granted
+  prepareDisturbances(trial);
   m.endOf = m.n.map((_, i) =>
     Math.max(m.arrives[i], m.returns[i], m.ended[i] === NEVER && m.began[i] !== NEVER ? trial.end : m.ended[i]),
   );
@@ -36,6 +39,7 @@ function prepare(trial) {
   trial.apart ??= []; // older pages have neither
   trial.barred ??= [];
   prepareOperations(trial);
+  prepareCause(trial);
   prepareChecks(trial);
   prepareFields(trial);
   prepareLogs(trial);
@@ -90,16 +94,21 @@ function places(trial) {
   return at;
 }
 
-// The network's mode and its partitions over time: [[from, to, words, whether it is reliable], ...]
+// The network's mode, its partitions and what the test does to it: [[from, to, words, whether it is reliable], ...]
 function modes(trial) {
+  const detained = detentionPeriods(trial.detentions, ({ how }) => how);
   const changes = [...trial.network.map(([time]) => time), ...trial.apart.flatMap(([, begin, end]) => [begin, end])];
+  changes.push(...detained.flatMap(({ begin, end }) => [begin, end]));
   const times = [...new Set([trial.begin, ...changes, trial.end])].sort((a, b) => a - b);
   const found = [];
   for (const [k, begin] of times.slice(0, -1).entries()) {
     const isOn = (name) => trial.network.findLast(([time, mode]) => time <= begin && mode === name)?.[2];
-    const isReliable = isOn("Reliable") ?? true;
-    const mode = isReliable ? "reliable" : "unreliable: delays, drops one in ten";
-    const words = [partitionAt(trial, begin), mode, isOn("LongReordering") && "long reordering"].filter(Boolean).join(", ");
+    const acts = detained.filter((period) => period.begin <= begin && begin < period.end).map(({ words }) => words);
+    const byTest = acts.length > 0 && `${acts.sort().join(" and ")} by the test`;
+    const byNetwork = isOn("Reliable") === false && "unreliable: delays, drops one in ten";
+    const isReliable = !(byTest || byNetwork);
+    const parts = [partitionAt(trial, begin), byTest, byNetwork, isReliable && "reliable", isOn("LongReordering") && "long reordering"];
+    const words = parts.filter(Boolean).join(", ");
     if (found.at(-1)?.[2] === words) found.at(-1)[1] = times[k + 1];
     else found.push([begin, times[k + 1], words, isReliable]);
   }
@@ -260,8 +269,14 @@ function fateOf(trial, i) {
     "handler failed": `Lost: the handler failed. Call returned False${took}.`,
     "network closed": "The trial ended first.",
   };
-  const late = m.late[i] ? ` Its reply was held back for ${m.late[i]} ms.` : "";
-  return (sentences[fate] ?? `Lost: ${fate}. Call returned False${took}.`) + late;
+  const echo = m.kind[i] === "echo" && "An echo: the test sent the clerk's request again.";
+  const late = m.late[i] && `Its reply was held back for ${m.late[i]} ms.`;
+  let outcome = sentences[fate] ?? `Lost: ${fate}. Call returned False${took}.`;
+  const detention = m.detentions[i]?.at(-1);
+  if (detention && fate === (detention.is_reply ? "reply dropped" : "request dropped")) {
+    outcome = `${detention.how === "held" ? "Then it was lost. " : ""}Call returned False${took}.`;
+  } else if (detention && !fate && detention.end === trial.end) outcome = "The trial ended first.";
+  return [echo, ...detentionSentences(trial, i), outcome, late].filter(Boolean).join(" ");
 }
 
 function titleOf(trial, i) {

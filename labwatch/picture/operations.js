@@ -23,6 +23,8 @@ function prepareOperations(trial) {
   for (const [i, operation] of trial.operations.entries()) {
     Object.assign(operation, checks.get(identity(operation)), { i, isOpen: operation.returned === NEVER });
     if (operation.isOpen) operation.returned = trial.end;
+    // The echo of a Get counts from the original's call on, but its box must not cover the original.
+    operation.drawnFrom = operation.is_echo ? (trial.messages.sent[operation.calls[0]] ?? operation.called) : operation.called;
     for (const message of operation.calls) trial.messages.operation[message] = i;
   }
   trial.suspects = trial.suspects.map((i) => trial.operations[i]).filter(Boolean);
@@ -62,6 +64,7 @@ const isRead = ({ kind }) => /^(Get|Query)/.test(kind);
 function callOf(operation) {
   const { kind, key, value } = operation;
   if (key === null) return kind;
+  if (operation.is_echo) return `echo of ${kind}(${quoted(key)})`;
   return isRead(operation) ? `${kind}(${quoted(key)})` : `${kind}(${quoted(key)}, ${value})`;
 }
 
@@ -98,9 +101,9 @@ function drawOperations(painter) {
   if (trial.showsOrder) drawOrder(painter);
   for (const operation of seen.length > MOST_OPERATIONS ? [] : seen) {
     const y = rowOf(painter, operation.client);
-    const left = Math.max(painter.x(operation.called), layout.gutter) + (operation.isCandidate ? 14 : 4);
+    const left = Math.max(painter.x(operation.drawnFrom), layout.gutter) + (operation.isCandidate ? 14 : 4);
     const room = Math.min(painter.x(operation.returned), layout.width) - left - 3;
-    const text = [withResult(operation), callOf(operation), operation.kind].find((words) => painter.textWidth(words) <= room);
+    const text = [withResult(operation), callOf(operation), operation.is_echo ? "echo" : operation.kind].find((words) => painter.textWidth(words) <= room);
     if (!text) continue;
     c.fillStyle = isRead(operation) ? theme.paper : theme.line;
     c.fillRect(left - 1, y - 4, painter.textWidth(text) + 2, 8);
@@ -126,22 +129,25 @@ function drawClientRow(painter, client) {
 
 function drawBox(painter, operation) {
   const { c, theme } = painter;
-  const x = painter.x(operation.called);
+  const x = painter.x(operation.drawnFrom);
   const width = Math.max(painter.x(operation.returned) - x, 1.5);
   const top = rowOf(painter, operation.client) - 5;
   c.fillStyle = width <= 4 ? theme.muted : isRead(operation) ? theme.paper : theme.line;
   c.fillRect(x, top, width, 10);
   c.strokeStyle = theme.muted;
   c.lineWidth = 0.7;
+  c.setLineDash(operation.is_echo ? DASHES.echo : []);
   if (width > 4) c.strokeRect(x, top, width, 10);
+  if (operation.is_echo) line(c, painter.x(operation.called), top + 10, x, top + 10);
+  c.setLineDash([]);
 }
 
 // A frame that can be seen around the narrowest box.
-function drawFrame(painter, { client, called, returned }, colour) {
+function drawFrame(painter, { client, drawnFrom, returned }, colour) {
   const { c } = painter;
   c.strokeStyle = colour;
   c.lineWidth = 2;
-  c.strokeRect(painter.x(called) - 3, rowOf(painter, client) - 7, painter.x(returned) - painter.x(called) + 6, 14);
+  c.strokeRect(painter.x(drawnFrom) - 3, rowOf(painter, client) - 7, painter.x(returned) - painter.x(drawnFrom) + 6, 14);
 }
 
 function drawOrder(painter) {
@@ -164,7 +170,7 @@ function drawOrder(painter) {
   c.strokeStyle = theme.failure;
   c.lineWidth = 1.6;
   for (const operation of trial.shownOperations.filter(({ isCandidate }) => isCandidate)) {
-    const x = painter.x(Math.max(operation.called, Math.min(operation.returned, last?.moment ?? 0)));
+    const x = painter.x(Math.max(operation.drawnFrom, Math.min(operation.returned, last?.moment ?? 0)));
     if (last) line(c, painter.x(last.moment), y(last), x + 6, y(operation));
     cross(c, x + 6, y(operation), 4);
   }
@@ -185,7 +191,7 @@ function drawClientNames(painter) {
 
 // The operation at a point, or the nearest one within a few px: {operation}, or null.
 function findOperation(painter, x, y) {
-  const away = ({ called, returned }) => Math.max(painter.x(called) - x, x - painter.x(returned), 0);
+  const away = ({ drawnFrom, returned }) => Math.max(painter.x(drawnFrom) - x, x - painter.x(returned), 0);
   const inRow = ({ client }) => Math.abs(rowOf(painter, client) - y) <= clientRow(painter.trial) / 2;
   const near = painter.trial.shownOperations.filter((operation) => away(operation) <= 4 && inRow(operation));
   const found = near.find((operation) => painter.trial.suspects.includes(operation)) ?? near.sort((a, b) => away(a) - away(b))[0];

@@ -34,6 +34,7 @@ def operations_data(trial: PictureData) -> dict[str, Any]:
                 "called": from_header(operation.called),
                 "returned": from_header(operation.returned),
                 "calls": messages_of(operation.calls),
+                "is_echo": bool(operation.echoes) and operation.echoes == operation.calls,
                 "entries": list(filter(None, map(trial.entry_of, operation.starts))),
                 "shard": operation.shard,
             }

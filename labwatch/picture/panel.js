@@ -252,7 +252,8 @@ const saidBy = (trial, i) => trial.texts[trial.messages.answer[i]] || trial.text
 function stateTable(trial, { server, time }) {
   const now = serverAt(trial, server, time);
   const k = trial.marks;
-  const network = ["network", now.down ? "" : restrictionOf(now) || "connected"];
+  const restrictions = [restrictionOf(now), ...detentionsAt(trial, server, time)].filter(Boolean);
+  const network = ["network", now.down ? "" : restrictions.join("\n") || "connected"];
   const restarted = ["restarted", now.restarted === undefined ? "" : seconds(now.restarted)];
   const saved = ["last save", now.saved === undefined ? "none" : `${trial.texts[k.text[now.saved]]}, ${seconds(k.time[now.saved])}`];
   if (!trial.isRaft) return table([["state", now.role], network, restarted, saved]);
@@ -392,17 +393,20 @@ const LEGEND = [
   ["band cut", "hatched: disconnected, in the minority of a partition, or a client that cannot reach all servers"],
   ["sign vote", "RequestVote: broken line; a full dot where it returns: granted, an empty one: refused", RAFT],
   ["sign entries", "AppendEntries with entries", RAFT],
-  ["sign heartbeat", "heartbeat: folded away at first", RAFT],
+  ["sign heartbeat", "heartbeat: hidden at first, unless the likely cause or a broken rule is about it", RAFT],
   ["sign snapshot", "InstallSnapshot: wide", RAFT],
   ["sign other", "another RPC, or a heartbeat that a server sends to itself", RAFT],
   ["sign between", "a Call that only servers make, from one group to another", RAFT_GROUPS],
   ["sign client", "a Call of a client, or of a server that calls another group as clients do", RAFT_CLIENTS],
   ["sign repeat", "a poll or a retry without a new reply: at first only a tick at the bottom of its sender's lane", RAFT_CLIENTS],
+  ["sign held", "a Call whose request or reply the test has held or dropped", (trial) => trial.detentions.length],
+  ["sign echo", "an echo: a clerk's request that the test has sent again", (trial) => trial.messages.kind.includes("echo")],
+  ["", "amber at the top of a lane: a stalled thread", (trial) => trial.stalls.length],
   ["", "▸ a folded group: one lane for all its servers, without the messages among them", GROUPS],
   ["", "a bar above the servers: a check of the test; green if it passed, red if it failed, grey for a pause"],
   ["", "amber below a check: a failed attempt, with the reason"],
   ["", "a dotted arrow: a reply; ✕  lost there"],
-  ["", "▪  printed, or a thread stalled"],
+  ["", "▪  printed"],
   ["", "•  applied,  ▾  Start accepted,  ▪  on the band: a snapshot", RAFT],
   ["", "small tick under a server: it saved its state"],
   ["", "thin line under a server: a Call of its that has not returned yet"],

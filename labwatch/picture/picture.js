@@ -149,13 +149,31 @@ class Picture {
   open() {
     const { trial } = this;
     const rule = trial.alarms.findIndex((alarm) => alarm.kind === "paper");
-    if (rule < 0 && trial.suspects.length) return this.toSuspects();
-    if (rule < 0) this.toFailure();
-    else {
+    if (rule >= 0) {
       this.showBefore(trial.alarms[rule].time);
       this.choose({ alarm: rule });
+      this.toCause();
+    } else if (trial.suspects.length) this.toSuspects();
+    else {
+      this.toFailure();
+      this.toCause();
     }
-    return this.toCause();
+    this.include(timesOfCause(trial));
+  }
+
+  // Widen the view so that it has some times.
+  include(times) {
+    const [from, to] = this.times;
+    const [first, last] = [Math.min(from, ...times), Math.max(to, ...times)];
+    const margin = (last - first) * 0.05;
+    if (first < from || last > to) this.showTimes(first < from ? first - margin : from, last > to ? last + margin : to);
+  }
+
+  // Scroll the page if a server's lane is below the window, as among several open groups.
+  scrollToLane(server) {
+    if (server === undefined || !this.trial.groups.length) return;
+    const bottom = this.canvas.getBoundingClientRect().top + this.painter.laneY(server) + this.painter.layout.lane / 2;
+    if (bottom > window.innerHeight) window.scrollBy(0, Math.ceil(bottom - window.innerHeight));
   }
 
   // Show the operations that conflict, or the one that hangs.
@@ -171,6 +189,7 @@ class Picture {
     const [begin, end] = this.trial.cause_period ?? [];
     if (begin === undefined || end < this.trial.begin) return;
     this.showAround([begin, end], end - begin > 1000 ? 10000 : 150000);
+    this.include(timesOfCause(this.trial));
     const [from, to] = this.times;
     if (this.chosen.moment < from || this.chosen.moment > to) this.choose({ server: serverOfCause(this.trial), time: end });
   }
@@ -259,10 +278,12 @@ class Picture {
     for (let i = 0; i < m.count; i++) {
       const ofServers = !servers.size || servers.has(m.server[i]) || servers.has(m.to[i]);
       const isWanted = ofServers && (!term || m.term[i] === term) && !(oneKey && m.isOfOtherKey[i]);
-      m.shown[i] = isWanted && kinds.has(KINDS[m.kindOf[i]]) && !isFoldedAway(this.trial, i);
+      const isOfKind = kinds.has(KINDS[m.kindOf[i]]) || (m.kind[i] === "heartbeat" && this.trial.neverHidden.has(i));
+      m.shown[i] = isWanted && isOfKind && !isFoldedAway(this.trial, i);
       m.isTick[i] = isWanted && !m.shown[i] && m.kind[i] === "repeat";
     }
     filterOperations(this.trial, oneKey);
+    filterTracks(this.trial, oneKey);
     if (this.view.axis.step) this.setSteps(true);
     placeMessages(this.trial, this.view.axis);
     this.redraw();

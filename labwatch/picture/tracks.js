@@ -12,8 +12,15 @@ function prepareTracks({ tracks, begin, end }) {
   }
 }
 
-const tracksHeight = ({ tracks }) => (tracks ? TRACK.title + tracks.rows.length * TRACK.row + ROW.gap : 0);
-const trackTop = ({ layout }, index) => layout.tracks + TRACK.title + index * TRACK.row;
+// Choose the rows that are drawn, by their indices. With only one key, these are the first row and the marked one.
+function filterTracks(trial, oneKey) {
+  const rows = trial.tracks?.rows ?? [];
+  const marked = oneKey && markedTrack(trial);
+  trial.shownTracks = [...rows.keys()].filter((index) => !marked || index === 0 || rows[index] === marked);
+}
+
+const tracksHeight = ({ tracks, shownTracks }) => (tracks ? TRACK.title + shownTracks.length * TRACK.row + ROW.gap : 0);
+const trackTop = ({ layout, trial }, index) => layout.tracks + TRACK.title + trial.shownTracks.indexOf(index) * TRACK.row;
 const trackSpanAt = ({ spans }, time) => spans.findLast(([, begin]) => begin <= time);
 const trackName = ({ name, note }) => (note ? `${name} · ${note}` : name);
 
@@ -28,7 +35,8 @@ function markedValueAt(trial, time) {
 function drawTracks(painter) {
   const { c, theme, layout, trial } = painter;
   c.font = `10px ${FONT}`;
-  for (const [index, row] of (trial.tracks?.rows ?? []).entries()) {
+  for (const index of trial.shownTracks) {
+    const row = trial.tracks.rows[index];
     const y = trackTop(painter, index);
     for (const [value, begin, end] of row.spans) {
       if (end < painter.begin || begin > painter.end) continue;
@@ -53,7 +61,8 @@ function drawTrackNames(painter) {
   c.font = `11px ${FONT}`;
   c.fillStyle = theme.muted;
   c.fillText(painter.fitted(trial.tracks.title, layout.width - layout.gutter - 8), layout.gutter + 5, layout.tracks + TRACK.title / 2);
-  for (const [index, row] of trial.tracks.rows.entries()) {
+  for (const index of trial.shownTracks) {
+    const row = trial.tracks.rows[index];
     c.font = `${row.note ? "600 " : ""}10px ${FONT}`;
     c.fillStyle = row.note ? theme.ink : theme.muted;
     const names = [trackName(row), row.name, row.name.split(" ").at(-1)];
@@ -64,8 +73,8 @@ function drawTrackNames(painter) {
 
 // Return {track, time} for the row at a height, or null.
 function findTrack(painter, y, time) {
-  const track = Math.floor((y - trackTop(painter, 0)) / TRACK.row);
-  return painter.trial.tracks?.rows[track] ? { track, time } : null;
+  const track = painter.trial.shownTracks[Math.floor((y - trackTop(painter, 0)) / TRACK.row)];
+  return track === undefined ? null : { track, time };
 }
 
 function trackTip({ tracks }, { track, time }) {

@@ -7,6 +7,9 @@ const SAME_TIME = 50000; // us within which the same event on several servers is
 // Such as "server 4 of group 100".
 const serverName = (trial, server) => `server ${server}${trial.groupOf[server] ? ` of ${trial.groupOf[server].name}` : ""}`;
 
+// Such as "Get", or "echo of Get".
+const requestOf = (trial, i) => `${trial.messages.kind[i] === "echo" ? "echo of " : ""}${methodOf(trial, i)}`;
+
 // The last Call whose reply has arrived before the operation returned, if it has.
 function answerTo({ messages: m }, operation) {
   const answered = operation.calls.filter((i) => !m.isLost[i] && m.back[i] !== NEVER && m.back[i] <= operation.returned);
@@ -29,6 +32,8 @@ function movesOf(trial, operation) {
 function resultOfCall(trial, i) {
   const m = trial.messages;
   const [answer, fate] = [trial.texts[m.answer[i]], trial.texts[m.fate[i]]];
+  const detention = m.detentions[i]?.at(-1);
+  if (detention) return [answer, ...detentionSentences(trial, i), m.isLost[i] && detention.how === "held" && "No reply arrived."].filter(Boolean).join(" ");
   if (m.isLost[i]) return answer ? `${answer}, but this reply is lost` : `no reply: ${fate.replace("disabled", "unreachable")}`;
   if (m.back[i] !== NEVER) return answer;
   return m.began[i] !== NEVER && m.ended[i] === NEVER ? "its handler has not returned" : "no reply yet";
@@ -101,7 +106,7 @@ function finalSteps(trial, operation, answer) {
   const state = stateWords(serverAt(trial, m.to[answer], m.ended[answer]));
   const what = { message: answer, server: m.to[answer] };
   return [
-    { time: m.sent[answer], text: `${methodOf(trial, answer)} to ${server}`, what },
+    { time: m.sent[answer], text: `${requestOf(trial, answer)} to ${server}`, what },
     { time, text: `it returns with the answer of ${server} (${state}): ${resultOfCall(trial, answer)}`, what },
   ];
 }
@@ -109,7 +114,8 @@ function finalSteps(trial, operation, answer) {
 function wayOf(trial, operation) {
   const m = trial.messages;
   const answer = answerTo(trial, operation);
-  const request = (i) => `${methodOf(trial, i)}${m.sent[i] > operation.returned ? " again" : ""} to ${serverName(trial, m.to[i])}`;
+  const isAgain = (i) => m.sent[i] > operation.returned && m.kind[i] !== "echo";
+  const request = (i) => `${requestOf(trial, i)}${isAgain(i) ? " again" : ""} to ${serverName(trial, m.to[i])}`;
   const steps = [
     ...operation.calls.filter((i) => i !== answer).map((i) => callStep(trial, i, request(i))),
     ...operation.entries.flatMap((entry) => entrySteps(trial, entry)),
@@ -141,17 +147,20 @@ function operationDetails(trial, operation, picture) {
   const link = (what, ...text) => make("li", {}, make("button", { onclick: () => picture.follow(what) }, ...text));
   const barred = trial.barred.filter(([client, begin, end]) => client === operation.client && begin <= operation.returned && end > operation.called);
   const others = trial.suspects.includes(operation) ? trial.suspects.filter((other) => other !== operation) : [];
+  const isInConflict = (others.length > 0 || operation.isCandidate) && trial.history?.key === operation.key;
   const isUnlogged = trial.hasWays && !operation.entries.length;
   return [
     make("h2", {}, nameOf(operation)),
     make("p", {}, timesOf(operation), Number.isInteger(operation.shard) && `; shard ${operation.shard}`),
+    operation.is_echo && make("p", {}, "The test sent the Get's request again. The reply counts as a Get that began with the original."),
     ...barred.map((period) => make("p", {}, `${describeBarred(period)} from ${seconds(period[1])} to ${seconds(period[2])}`)),
     others.length > 0 && make("h3", { class: "failure" }, "it conflicts with"),
     others.length > 0 && make("ul", { class: "plain" }, ...others.map((other) => link({ operation: other.i }, `${nameOf(other)}, ${timesOf(other)}`))),
+    isInConflict && trial.history?.explanation && make("p", {}, trial.history.explanation),
     trial.hasWays && make("h3", {}, "its way"),
     trial.hasWays && stepList(wayOf(trial, operation), link),
     isUnlogged && make("p", {}, "The lab has recognised it in no command that Start accepted."),
-    ...placeDetails(trial, operation),
+    ...placeDetails(operation),
     make(
       "p",
       { class: "steps" },
@@ -174,12 +183,12 @@ function stepList(steps, link) {
   return list;
 }
 
-function placeDetails({ history }, { place, isCandidate }) {
+function placeDetails({ place, isCandidate }) {
   if (place === undefined) return [];
   const text = place < 0 ? "it has no place" : `number ${place + 1}`;
   return [
     make("h3", {}, "in the order that the checker found"),
-    make("p", {}, isCandidate ? `The order cannot continue with it. The store would hold ${quoted(history.state)}.` : text),
+    make("p", {}, isCandidate ? "The order cannot continue with it." : text),
   ];
 }
 

@@ -12,7 +12,7 @@ from labwatch.groups import GroupView
 from labwatch.messages import decoded
 from labwatch.state.recording import Change
 from labwatch.trial_model import Call, CallModel
-from labwatch.views.narrator import Arrow, LogLayout, Narrator, PlainNarrator, method_name
+from labwatch.views.narrator import Arrow, EntryFate, LogLayout, Narrator, PlainNarrator, method_name
 
 MIN_SERIALS = 20  # distinct values of a field that numbers the requests of a method
 MAX_PAUSE = 2.0  # s between a Call and its repetition
@@ -77,6 +77,10 @@ class GroupedNarrator(Narrator[Call]):
             for name, rows in inner.picture_data().items():
                 data[name] += rows
         return data
+
+    def fate_of_entry(self, took: j.Took) -> EntryFate:
+        inner = self._of_servers.get(took.server)
+        return inner.fate_of_entry(took) if inner else super().fate_of_entry(took)
 
     def find_log(self, changes: Sequence[Change]) -> LogLayout | None:
         """Return the layout in the group with most entries, with the entries of all groups that share it."""

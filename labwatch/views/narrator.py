@@ -31,6 +31,13 @@ class Arrow(NamedTuple):
     entries: tuple[str, int] | None = None  # the field of the args that has log entries, and the index of the first one
 
 
+class EntryFate(NamedTuple):
+    """What the servers have first applied at the index of a command that Start accepted."""
+
+    applied: list[j.Applied]  # this entry
+    replaced: list[j.Applied]  # another one
+
+
 class LogLayout(NamedTuple):
     """The place of a replicated log among the fields of a server."""
 
@@ -79,6 +86,10 @@ class Narrator[CallType: Call](ABC):
     def picture_data(self) -> dict[str, Any]:
         """Return the roles and elections for the scripts of a picture."""
         return {"stretches": [], "elections": []}
+
+    def fate_of_entry(self, took: j.Took) -> EntryFate:
+        """Say where a command that Start accepted was applied."""
+        return EntryFate([], [])
 
     def find_log(self, changes: Sequence[Change]) -> LogLayout | None:
         """Find the servers' log among the recorded changes of their fields."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import bisect
+import math
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any
@@ -18,7 +19,7 @@ from labrun.labs.raft.variables.log_layout import find_log
 from labwatch import journal as j
 from labwatch.state.recording import Change
 from labwatch.trial_model import handlers_of
-from labwatch.views.narrator import Arrow, LogLayout, Narrator, method_name, microseconds
+from labwatch.views.narrator import Arrow, EntryFate, LogLayout, Narrator, method_name, microseconds
 
 MAX_COMMAND = 20  # characters
 MAX_TERM = 2**53  # a browser cannot represent larger numbers
@@ -35,6 +36,8 @@ class Election(msgspec.Struct):
     refused: list[int] = []
     lost: list[int] = []
     waiting: list[int] = []
+    late: list[int] = []  # granted, but the candidate had won or had begun another election when the vote arrived
+    elected_by: list[int] = []  # with itself; empty if it has not led the term, or if the lab cannot read the votes
 
 
 class RaftNarrator(Narrator[RaftCall]):
@@ -101,24 +104,42 @@ class RaftNarrator(Narrator[RaftCall]):
         return {"stretches": stretches, "elections": self._elections()}
 
     def _elections(self) -> list[Election]:
-        found: dict[tuple[int, int, int], Election] = {}
+        requests: dict[tuple[int, int, int], list[RaftCall]] = defaultdict(list)  # by server, incarnation and term
         for call in self.calls.values():
             sent = call.sent
-            if not call.asks_for_vote or not call.term or sent.to == sent.server:
-                continue
-            new = Election(sent.server, call.term, microseconds(sent.time))
-            election = found.setdefault((sent.server, sent.incarnation, call.term), new)
-            if not call.delivered:
-                servers = election.lost if call.lost else election.waiting
-            elif call.reply_term > call.term or call.reply.votegranted is False:
-                servers = election.refused
-            elif call.reply.votegranted:
-                servers = election.granted
+            if call.asks_for_vote and call.term and sent.to != sent.server:
+                requests[sent.server, sent.incarnation, call.term].append(call)
+
+        elections = []
+        next_began: dict[int, int] = {}  # by server: the number of the first event of its next election
+        for (server, incarnation, term), calls in reversed(requests.items()):
+            first_act = self._history.leaders.get((server, incarnation, term))
+            election = _election_of(calls, first_act.number if first_act else next_began.get(server, math.inf))
+            if first_act and self._can_read_votes(calls):
+                election.elected_by = self._history.voters(first_act, term)
+            elections.append(election)
+            next_began[server] = calls[0].sent.number
+        return elections[::-1]
+
+    def _can_read_votes(self, calls: Sequence[RaftCall]) -> bool:
+        """Whether each reply is clearly a vote or a refusal, and no other method may have brought votes."""
+        for call in calls:
+            is_clear = call.reply.votegranted or (call.reply.votegranted is False and not call.reply.says_more)
+            if call.known_kind != "vote" or (call.delivered and not is_clear):
+                return False
+        return not self._history.calls_other_methods
+
+    def fate_of_entry(self, took: j.Took) -> EntryFate:
+        index = took.index or 0
+        is_winner = self._history.applied_starts.get(index) is took
+        fate = EntryFate([], [])
+        for put in self._history.put.get(index, {}).values():
+            # An entry that a Raft has made by itself, such as a no-op, has no rival among the calls of Start.
+            if is_winner and str(put.command) == str(took.command):
+                fate.applied.append(put)
             else:
-                continue  # the reply has other fields
-            if sent.to not in servers:
-                bisect.insort(servers, sent.to)
-        return list(found.values())
+                fate.replaced.append(put)
+        return fate
 
     def find_log(self, changes: Sequence[Change]) -> LogLayout | None:
         return find_log(changes, self._history.accepted, self._first_event)
@@ -244,6 +265,24 @@ class _Story:
     def _see_ignored(self, e: j.Ignored) -> str:
         of_index = f" of index {e.index}" if e.index else ""
         return f"its service ignores a message{of_index}: neither CommandValid nor SnapshotValid"
+
+
+def _election_of(calls: Sequence[RaftCall], decided: float) -> Election:
+    """Sort the peers by their answers to one candidacy. `decided` is the number of the event that has ended it."""
+    first = calls[0]
+    election = Election(first.sent.server, first.term, microseconds(first.sent.time))
+    for call in calls:
+        if not call.delivered:
+            servers = election.lost if call.lost else election.waiting
+        elif call.reply_term > call.term or call.reply.votegranted is False:
+            servers = election.refused
+        elif call.reply.votegranted:
+            servers = election.granted if call.delivered.number < decided else election.late
+        else:
+            continue  # the reply has other fields
+        if call.sent.to not in servers:
+            bisect.insort(servers, call.sent.to)
+    return election
 
 
 def _describe_role(role: Role, term: int) -> str:

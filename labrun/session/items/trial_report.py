@@ -175,13 +175,17 @@ class TrialReport:
             self._write_picture(journal)
 
     def _write_picture(self, journal: Journal) -> None:
+        from labrun.explain.sanitizing import sanitize_facts
         from labwatch.picture import page_of_trial, write
+
+        def as_in_report(number: str) -> str:
+            return sanitize_facts([number], journal)[0]
 
         folder, name = report_folder(self._config), f"{self._record.file_name}.html"
         try:
             path = (folder / "pictures" if folder else picture_folder(self._config)) / name
             recording = self._result.as_pictured.recording
-            write(path, page_of_trial(journal, self._header, recording, self._narrator))
+            write(path, page_of_trial(journal, self._header, recording, self._narrator, as_in_report))
             self._record = self._record.changed(picture=f"pictures/{name}" if folder else str(path))
         except Exception as e:
             self._picture_error = _describe_error(e)
@@ -223,6 +227,7 @@ class TrialReport:
     def _common_header(self) -> dict[str, Any]:
         """The fields that all labs have."""
         record = self._record
+        settings = self._result.settings
         origin = self._journal.origin if self._journal else 0.0
         solution = self._solutions.base
         try:
@@ -245,6 +250,9 @@ class TrialReport:
             "title": split_message(record.message, record.message)[0],
             "excerpts": code_of(record.with_similar(None), PICTURE_WIDTH),
             "cause_period": record.failure.period or record.cause_period,
+            "first_cause": self._first_cause(),
+            "needed_stalls": self._needed_stalls(),
+            "scenario": settings.is_scenario or settings.body is not None,
             "repeat": record.repeat,
             "broken": [
                 {"rule": broken.rule, "message": broken.message, "t": broken.time, "events": broken.events}
@@ -255,6 +263,16 @@ class TrialReport:
                 for race in self._races[:MAX_RACES]
             ],
         }
+
+    def _first_cause(self) -> dict[str, Any] | None:
+        cause = next((finding for finding in self._record.found_by("diagnosis") if finding.kind), None)
+        return {"servers": cause.servers, "period": cause.period} if cause and cause.period else None
+
+    def _needed_stalls(self) -> list[str]:
+        result = self._result
+        if not (result.needs_stalls and result.stalls):
+            return []
+        return sorted(result.stalls.places.difference(result.needless_stalls))
 
     @property
     def _marks(self) -> list[AlarmRow]:

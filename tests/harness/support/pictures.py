@@ -8,7 +8,7 @@ import re
 import zlib
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -217,6 +217,28 @@ DRAW_AND_LIST_TEXTS = """(picture) => {
   picture.drawNow();
   delete c.fillText;
   return texts;
+}"""
+
+
+class TextBox(NamedTuple):
+    """A text on the canvas, and its place in px."""
+
+    text: str
+    left: float
+    right: float
+    y: float
+
+
+def text_boxes(page: Page) -> list[TextBox]:
+    return [TextBox(*box) for box in evaluate(page, f"({DRAW_AND_LIST_BOXES})(picture)")]
+
+
+DRAW_AND_LIST_BOXES = """(picture) => {
+  const { c, layout } = picture.painter, boxes = [];
+  c.fillText = (text, x, y) => boxes.push([text, x, x + c.measureText(text).width, y]);
+  picture.drawNow();
+  delete c.fillText;
+  return boxes.filter(([text, left, right]) => text && right > layout.gutter && left < layout.width);
 }"""
 
 

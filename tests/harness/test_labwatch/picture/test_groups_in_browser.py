@@ -80,7 +80,7 @@ def test_click_opens_a_group_and_its_button_folds_it(show):
     assert open_groups(shown) == ["group 2"]
     assert {"RequestVote 8 → 6", "Install 4 → 8"} <= arrows(shown)
     assert "RequestVote 4 → 3" not in arrows(shown)
-    assert "leader · term 3 · elected by 6, 7" in texts(shown)
+    assert "leader · term 3 · elected by 6, 7, 8" in texts(shown)
     shown.click(*evaluate(shown, "(({ x, y }) => [x + 20, y + 8])(trial.groups[2].button.getBoundingClientRect())"))
     assert open_groups(shown) == []
     assert "RequestVote 8 → 6" not in arrows(shown)

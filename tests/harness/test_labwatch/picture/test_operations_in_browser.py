@@ -113,6 +113,8 @@ def test_wrong_history_opens_on_the_operations_that_conflict_and_follows_the_sha
     assert re.match(r"client \d+: Get", panel(shown))
     in_view = "trial.suspects.map((o) => o.called > painter.begin && o.returned < painter.end)"
     assert evaluate(shown, in_view) == [True, True]
+    assert evaluate(shown, "trial.groupOf[chosen.server].isOpen")  # it has answered the Get
+    assert evaluate(shown, "picture.canvas.getBoundingClientRect().top + painter.laneY(chosen.server) < innerHeight")
     shown.click_on("#panel button", "Append(")
     accepts = r"accepts Start\(<PutAppendArgs"
     assert_in_order(way(shown), accepts, r"configuration \d+ moves shard", "sends InstallShards", accepts, "it returns")

@@ -196,6 +196,17 @@ def test_drawn_leaders_of_reference_raft_match_getstate(test):
 # --- elections, messages, alarms ---
 
 
+def test_vote_that_arrives_after_the_first_heartbeat_has_not_elected_the_leader():
+    fake = PictureTrial()
+    in_time, late = (fake.sends(0, to, "RequestVote", Term=1, CandidateId=0) for to in (1, 2))
+    fake.answers(in_time, Term=1, VoteGranted=True)
+    fake.sends(0, 1, "AppendEntries", Term=1)
+    fake.answers(late, Term=1, VoteGranted=True)
+    [election] = fake.data().narration.picture_data()["elections"]
+    assert (election.granted, election.late) == ([1], [2])
+    assert election.elected_by == [0, 1]
+
+
 def test_election_lists_granted_refused_and_missing_votes():
     fake = PictureTrial(servers=5, unsent={"Raft.RequestVote": [{}, {"VoteGranted": False}]})
     calls = [fake.sends(0, to, "RequestVote", Term=2, CandidateId=0) for to in (1, 2, 3, 4)]
@@ -380,12 +391,12 @@ def test_interrupted_trial_has_no_failure():
 
 
 class Parsed(HTMLParser):
-    """The tags of a page, and the contents of its script and style elements."""
+    """The tags of a page, and the contents of its script elements."""
 
     def __init__(self, page: str) -> None:
         super().__init__()
         self.tags: list[tuple[str, dict[str, str | None]]] = []
-        self.code: dict[str, list[str]] = {"script": [], "style": []}
+        self.code: dict[str, list[str]] = {"script": []}
         self.feed(page)
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
@@ -428,9 +439,8 @@ def test_content_security_policy_allows_only_the_pages_code():
     ]
     assert policy
     assert policy.startswith("default-src 'none';")
-    style = parsed.code["style"][0]
-    script, loader = parsed.code["script"][0], parsed.code["script"][-1]
-    inner = zlib.decompress(base64.b64decode(script)).decode()
+    *packed, _, loader = parsed.code["script"]
+    inner, style = (zlib.decompress(base64.b64decode(code)).decode() for code in packed)
     for code in (style, loader, inner):
         assert base64.b64encode(hashlib.sha256(code.encode()).digest()).decode() in policy
     assert policy.count("sha256-") == 3

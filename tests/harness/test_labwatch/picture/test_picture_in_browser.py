@@ -462,5 +462,5 @@ def test_page_marks_where_a_history_is_not_linearizable(chromium, tmp_path):
     )
     shown.click(left + x, top + y)
     assert "client 2: Get('7')" in panel(shown)
-    assert "'x 1 0 y'" in panel(shown)  # the value that the store would return
+    assert "'x 1 0 y'" in panel(shown)  # the value of the write that the Get contradicts
     assert shown.complaints == []
