@@ -32,8 +32,10 @@ function movesOf(trial, operation) {
 function resultOfCall(trial, i) {
   const m = trial.messages;
   const [answer, fate] = [trial.texts[m.answer[i]], trial.texts[m.fate[i]]];
-  const detention = m.detentions[i]?.at(-1);
-  if (detention) return [answer, ...detentionSentences(trial, i), m.isLost[i] && detention.how === "held" && "No reply arrived."].filter(Boolean).join(" ");
+  if (m.detentions[i]) {
+    const acts = m.detentions[i].map(({ how, is_reply }) => `${how} ${is_reply ? "the reply" : "the request"}`);
+    return `${m.isLost[i] || m.back[i] === NEVER ? "no reply" : answer}; the test ${acts.join(" and ")}`;
+  }
   if (m.isLost[i]) return answer ? `${answer}, but this reply is lost` : `no reply: ${fate.replace("disabled", "unreachable")}`;
   if (m.back[i] !== NEVER) return answer;
   return m.began[i] !== NEVER && m.ended[i] === NEVER ? "its handler has not returned" : "no reply yet";
