@@ -84,7 +84,7 @@ def _about(thread: ThreadFacts, stack: Sequence[Line], observation: str, trial: 
         observation,
         link=Link.PROVED,
         servers=[] if thread.server is None else [thread.server],
-        quoted=_entry_into_wait(stack, trial.evidence.source),
+        quoted=stack[0] if thread.call == "Queue.put" else _entry_into_wait(stack, trial.evidence.source),
         stack=Stack("the wait", stack),
     )
 

@@ -63,7 +63,12 @@ def failing_calls(trial: AnyModel) -> list[FailingCall]:
     calls: list[FailingCall] = []
     for depth, (line, expression) in enumerate(frames):
         call = FailingCall(stack[depth:], expression, *_recorded_at(line, trial))
-        suspects = _arguments(call, calls[-1], source) if calls else _suspects(call, error.text, trial)
+        if not calls:
+            suspects = _suspects(call, error.text, trial)
+        elif MISSING_ATTRIBUTE.search(error.text) and not _has_parameter_as_suspect(calls[-1], source):
+            suspects = []  # the wrong object is an item or a result, so the arguments that have selected it are right
+        else:
+            suspects = _arguments(call, calls[-1], source)
         calls.append(call._replace(suspects=suspects))
     return calls
 

@@ -39,7 +39,7 @@ from labwatch.findings.wording import code_at
 from labwatch.source import Line
 from labwatch.source.code import split_chain
 from labwatch.state.recording import Change, Origin, Raise
-from labwatch.state.values import ABSENT, Key, Object, Value, parts_of
+from labwatch.state.values import ABSENT, Key, Object, Value, parts_of, path_text
 
 MAX_NOTES = 2
 MAX_CODE = 64  # characters of the line in a note
@@ -144,8 +144,15 @@ def last_set(trial: AnyModel) -> Finding | None:
         if step.fact.stack and not (step.change and is_opaque(step.change.new) and step.change.new is not ABSENT):
             by_line.setdefault(step.fact.stack[0], step)
     steps = [step for step in by_line.values() if not _has_first_value(step)][:MAX_NOTES] or [*by_line.values()][:1]
-    notes = [f"{_describe(step)}: `{code_at(step.fact.stack[0], MAX_CODE)}`" for step in steps]
-    return Finding(kind=LAST_SET, family=CONTEXT, notes=notes, facts=[step.fact for step in steps]) if steps else None
+    if not steps:
+        return None
+    return Finding(kind=LAST_SET, family=CONTEXT, notes=list(map(_note_on, steps)), facts=[step.fact for step in steps])
+
+
+def _note_on(step: Step) -> str:
+    if step.change and len(step.fact.text) > MAX_CODE:  # the line says more than the beginnings of two large values
+        step = step._replace(fact=replace(step.fact, text=path_text(step.change.path)))
+    return f"{_describe(step)}: `{code_at(step.fact.stack[0], MAX_CODE)}`"
 
 
 def _has_first_value(step: Step) -> bool:

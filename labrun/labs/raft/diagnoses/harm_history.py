@@ -105,12 +105,10 @@ def _of_two_leaders(trial: RaftModel) -> HarmHistory | None:
 
 def _with_votes(trial: RaftModel, act: j.OfServer, term: int) -> str:
     """Name the votes that had reached a leader before its first act."""
-    voters = set()
-    for call in trial.elections.get((act.server, act.incarnation, term), ()):
-        if call.reply.votegranted is None and call.delivered:
-            return ""  # the lab cannot read the replies
-        if call.yes and call.delivered and call.delivered.number < act.number and call.sent.to != act.server:
-            voters.add(call.sent.to)
+    requests = trial.elections.get((act.server, act.incarnation, term), ())
+    if any(call.reply.votegranted is None and call.delivered for call in requests):
+        return ""  # the lab cannot read the replies
+    voters = set(trial.voters(act, term)) - {act.server}
     if (act.server, act.incarnation, term) not in trial.elections:
         return "without an election" if trial.elections and not trial.has_other_methods else ""
     if not voters:

@@ -224,7 +224,7 @@ class StoppedShard:
                 finding,
                 observation=f"{finding.observation}, although it confirmed {quote_sent(push.call.sent)} of "
                 f"{push.sender.name} at {push.time:.3f} s",
-                facts=[*taking, *finding.facts],
+                facts=taking or finding.facts,
                 lines=lines_of(taking[:1]),
             )
         yield finding

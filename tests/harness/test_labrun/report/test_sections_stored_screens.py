@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import ast
-import re
-
 import pytest
 
-from conftest import REPOSITORY
 from screens import STORED, Failure
+from tools.bench_reports.switches import switches
 
 pytestmark = pytest.mark.quick
 
@@ -45,27 +42,9 @@ def pytest_configure():
 
 def heuristics():
     """Yield each function whose docstring names a screen, with the result that stands for finding nothing."""
-    for file in sorted(
-        [*REPOSITORY.glob("labwatch/findings/**/*.py"), *REPOSITORY.glob("labrun/labs/*/diagnoses/*.py")]
-    ):
-        module = ".".join(file.relative_to(REPOSITORY).with_suffix("").parts)
-        tree = ast.parse(file.read_text("utf-8"))
-        scopes = {"": tree} | {f"{node.name}.": node for node in tree.body if isinstance(node, ast.ClassDef)}
-        for prefix, scope in scopes.items():
-            for function in (node for node in scope.body if isinstance(node, ast.FunctionDef)):
-                if screen := re.search(r"Screen: (\S+)\.$", ast.get_docstring(function) or ""):
-                    name = prefix + function.name
-                    yield pytest.param(f"{module}:{name}", nothing_for(function), screen[1], id=name)
-
-
-def nothing_for(function):
-    result = ast.unparse(function.returns)
-    if result.startswith("Iterator"):
-        return "iter(())"
-    first = function.args.args[0].annotation if function.args.args else None
-    if result[0].isupper() and first and ast.unparse(first) == result:  # it adds something to its argument
-        return "args[0]"
-    return "None" if result.endswith("None") else f"{result.partition('[')[0]}()"
+    for switch in switches():
+        if switch.screen:
+            yield pytest.param(*switch, id=switch.name.partition(":")[2])
 
 
 def screens():

@@ -3,6 +3,7 @@
     python -m tests.harness.tools.bench_reports FOLDER
     python -m tests.harness.tools.bench_reports FOLDER --times [--only PATTERN]
     python -m tests.harness.tools.bench_reports FOLDER --second
+    python -m tests.harness.tools.bench_reports FOLDER --without-each
 
 The first run mutates random statements (mutation/changes.py) until enough mutants fail one of their lab's faster
 tests, and stores each failure in FOLDER. Later runs replay the stored failures, optionally with another version of
@@ -21,6 +22,9 @@ quiet: alone, it passes the failure's command, although --inspect reports it in 
 of the plain Raft, on which a service then runs, too. With both mistakes, the test must fail with the same message,
 numbers aside. A failure for which no second mistake fits gets no pair. The first run draws the pairs with --seed and
 stores them in FOLDER/second; later runs replay them.
+
+With --without-each, the tool explains each failure again with one detector or heuristic switched off. It counts the
+screens that change, and those that lose or gain the mutated function or line.
 """
 
 from __future__ import annotations
@@ -42,6 +46,7 @@ from labrun.report.trials_table import table
 from screens import HARNESS, Failure
 
 from ..mutation.changes import find_changes
+from .ablation import print_table, screens_without_each
 from .mutants import Score, first_failure, hunk_of, repeat, score
 from .pairs import draw_pairs, print_losses
 from .times import print_times
@@ -112,6 +117,7 @@ def main() -> None:
     parser.add_argument("--only", default="*", metavar="PATTERN", help="names of the stored failures (default: *)")
     parser.add_argument("--times", action="store_true", help="measure CPU times, and not where the screens lead")
     parser.add_argument("--second", action="store_true", help="count how often a second mistake hides the first")
+    parser.add_argument("--without-each", action="store_true", help="count what each detector and heuristic adds")
     parser.add_argument("--screens", type=Path, metavar="FOLDER", help="with --times: keep each last screen there")
     parser.add_argument("-n", type=int, help="number of processes (default: one for each core)")
     for option, piece in PIECES.items():
@@ -125,6 +131,10 @@ def main() -> None:
     if options.times:
         failures = {file.stem: on_raft(Failure.read(file), options.raft) for file in files}
         print_times(failures, [sys.executable, *filter(None, [options.python])], options.screens)
+        return
+    if options.without_each:
+        with multiprocessing.Pool(options.n) as pool:
+            print_table(zip(files, pool.imap(screens_without_each, files), strict=True))
         return
     if options.second:
         pairs = options.folder / "second"

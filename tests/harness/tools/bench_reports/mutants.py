@@ -65,9 +65,11 @@ def changed_lines(hunk: Hunk, source: str) -> dict[int, str]:
 
 def changed_function(hunk: Hunk, source: str) -> range:
     """Return the line numbers of the function that a hunk changes, in the changed source."""
-    line = min(changed_lines(hunk, source))
-    spans = (range(node.lineno, (node.end_lineno or 0) + 1) for _, node in functions(ast.parse(source)))
-    return next(span for span in spans if line in span)
+    first = source[: source.index(f"\n{hunk.without('-')}")].count("\n") + 2
+    line = first + next(n for n, row in enumerate(hunk.rows) if not row.startswith(" "))
+    spans = [range(node.lineno, (node.end_lineno or 0) + 1) for _, node in functions(ast.parse(source))]
+    # A deleted line may have been the last one of its function.
+    return next((span for near in (line, line - 1) for span in spans if near in span), range(line, line + 1))
 
 
 def score(failure: Failure) -> Score:
