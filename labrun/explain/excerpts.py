@@ -119,7 +119,7 @@ def _statements(
             lines,
             ranks.get(row, max(ranks.values()) + 1),
             _column(lines[0]),
-            tuple(_notes(own, row.lines, journal)),
+            tuple({note.text: note for note in _notes(own, row.lines, journal)}.values()),
             needs=tuple(needed.lines.start for needed in deciding(row)),
             mark=_mark_of(row, flow) if flow else "",
             is_lead=bool(own) and ranks.get(row, 0) <= 1,

@@ -38,10 +38,14 @@ def print_table(results: Iterable[tuple[Path, dict[str, str]]]) -> None:
     counts: dict[str, Counter[str]] = defaultdict(Counter)
     for file, screens in results:
         failure = Failure.read(file)
+        edits = tuple(hunk for hunk in failure.hunks if hunk.without("+"))  # and no new files
+        failure = replace(failure, hunks=edits)
+        if not edits:  # its solution is broken as it is, so no line is known to be wrong
+            continue
         points = {name: sum(score(replace(failure, screen=screen))) for name, screen in screens.items()}
         for name in screens.keys() - {""}:
             changes, gain = screens[name] != screens[""], points[""] - points[name]
-            counts[name].update(found=1, changes=changes, helps=gain > 0, misleads=gain < 0)
+            counts[name].update(found=1, changes=int(changes), helps=int(gain > 0), misleads=int(gain < 0))
     rows = [["", *COLUMNS]]
     for switch in switches():
         module, function = switch.name.split(":")
