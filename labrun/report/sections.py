@@ -1,6 +1,6 @@
 """Choose what a report shows of a failure, so that it fits into a number of rows.
 
-The message, the groups' states, the first cause, the first slip and the repeat command are always there, and whole;
+The message, the first cause, the first slip and the repeat command are always there, and whole;
 only long values are shortened. The other parts are added as far as they fit, in the order of `_Report.additions`.
 
 If virtual time has failed like a trial on real threads, the report is about the trial in virtual time alone.
@@ -139,6 +139,7 @@ class _Report:
         others = _texts(cause for cause in self._record.found_by("diagnosis") if cause.is_other_mistake)
         yield [_CHAIN]
         yield from (_parts_for(excerpt.main, excerpt) for excerpt in first)
+        yield from ([excerpt] for excerpt in self._excerpts)  # the names of those whose code does not fit
         yield from ([note] for note in self._code.notes)
         yield from (_parts_for(lead, excerpt) for excerpt in first for lead in _leads_of(excerpt))
         yield from ([cause] for cause in self._causes[1:] if cause not in others)
@@ -146,8 +147,9 @@ class _Report:
         if not has_values:  # the fact may say how to get them
             yield self._facts_without_code()[:1]
         yield from (_parts_for(excerpt.main, excerpt) for excerpt in later)
-        yield from ([excerpt] for excerpt in self._excerpts)  # a name must not take the room of a main line
         yield from ([other] for other in others)
+        if not self._failure.caption:  # the states of the groups
+            yield [_TABLE]
         if not self._failure.history:  # which tells the situation, too
             yield [_SITUATION]  # the scenario's name is in the title
 
@@ -188,7 +190,7 @@ class _Report:
     def sections(self, chosen: Collection[object]) -> list[Section]:
         record = self._record
         caption, table = self._failure.caption, "\n".join(self._failure.table)
-        sections = [(GROUPS, "" if caption else table)]
+        sections = [(GROUPS, table if _TABLE in chosen and not caption else "")]
         sections.append((_title_of_causes(record), "\n".join(self._cause_lines(chosen))))
         sections += self._code_sections(chosen)
         sections.append((caption, table if caption and _TABLE in chosen else ""))
@@ -210,15 +212,15 @@ class _Report:
         return [(title, "\n".join(rows)) for title, rows in blocks]
 
     def _cause_lines(self, chosen: Collection[object]) -> list[str]:
-        """The chosen causes. A line after the first one names each of its functions whose excerpt does not fit."""
+        """The chosen causes. A line after the first one names the functions whose excerpts do not fit."""
         causes = [cause for cause in self._causes if cause in chosen]
+        places = [place for place, _ in self._code.chain.calls] if self._code.chain and _CHAIN in chosen else []
         names = []
-        for excerpt in self._code.excerpts:
-            has_code = any(statement in chosen for statement in excerpt.statements)
-            is_named = any(excerpt.place in cause for cause in causes)
-            if excerpt in chosen and not (has_code or is_named) and _is_left_to_excerpt(excerpt.function, self._record):
-                names.append(f"see also {excerpt.function} ({excerpt.place})")
-        return [*causes[:1], *names, *causes[1:]]
+        for excerpt in self._excerpts:
+            is_named = any(excerpt.place in text for text in (*causes, *places))
+            if excerpt in chosen and excerpt.main not in chosen and not is_named:
+                names.append(f"{excerpt.function} ({excerpt.place})" if excerpt.function else excerpt.place)
+        return [*causes[:1], *([f"see also {' and '.join(names)}"] if names else []), *causes[1:]]
 
     def omitted(self, chosen: Collection[object]) -> list[Section]:
         statements = [statement for excerpt in self._excerpts for statement in excerpt.statements]
@@ -226,9 +228,9 @@ class _Report:
         causes = [cause for cause in self._causes if cause not in chosen]
         facts = [fact for fact in self._failure.facts if fact not in chosen and fact not in noted]
         caption = self._failure.caption
-        table = "\n".join(self._failure.table) if caption and _TABLE not in chosen else ""
+        table = "" if _TABLE in chosen else "\n".join(self._failure.table)
         title = _title_of_causes(self._record)
-        return _without_empty([(title, "\n".join(causes)), (caption, table), (FACTS, "\n".join(facts))])
+        return _without_empty([(title, "\n".join(causes)), (caption or GROUPS, table), (FACTS, "\n".join(facts))])
 
 
 def _requirement_of(record: Record) -> list[str]:
@@ -270,15 +272,6 @@ def _texts(causes: Iterable[StoredFinding]) -> list[str]:
     """Return the causes' sentences, without what the failure's message has already."""
     texts = (cause.text if cause.brief is None else cause.brief for cause in causes)
     return [short_ids(text) for text in texts if text]
-
-
-def _is_left_to_excerpt(function: str, record: Record) -> bool:
-    """Whether the first cause's brief text omits a function because an excerpt was to show that function."""
-    causes = record.found_by("diagnosis")
-    if not causes or not causes[0].brief:
-        return False
-    mention = f" {function} ("
-    return mention in causes[0].text and mention not in causes[0].brief
 
 
 def _real_command(record: Record) -> list[Section]:

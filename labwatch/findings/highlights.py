@@ -89,11 +89,11 @@ def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highl
 
     first, *others = candidates
     # A line on a thread's stack has its callers in the chain, and has decided nothing.
-    caller = None if first.is_reached else _caller_of_helper(first.line, facts, trial)
-    if caller:
+    callers = [] if first.is_reached else _callers_of_helper(first.line, facts, trial)
+    if callers:
         first_lines = [line for finding in findings for line in _named_lines(finding)[:1]]
         leading = [highlight for highlight in others if highlight.line in first_lines]
-        by_function = _first_functions([first, *leading, caller, *others], MAX_FUNCTIONS + 1, trial)
+        by_function = _first_functions([first, *leading, *callers, *others], MAX_FUNCTIONS + len(callers), trial)
     else:
         comparisons = () if first.is_reached else _comparisons_in_helpers(first.line, trial)
         by_function = _first_functions([first, *comparisons, *others], MAX_FUNCTIONS, trial)
@@ -104,7 +104,7 @@ def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highl
         function = _function_of(highlight.line, trial)
         if function in by_function:
             by_function[function].append(highlight)
-    if caller:
+    if callers:
         helper = _function_of(first.line, trial)
         by_function[helper] = [highlight._replace(role="helper") for highlight in by_function[helper]]
 
@@ -258,21 +258,22 @@ def _last_fact_at(line: Line, facts: Sequence[Fact], state: StateIndex[Any]) -> 
 # --- the code that has decided for the first line ---
 
 
-def _caller_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> Highlight | None:
-    """If a fact happened in a line of a helper, return the nearest caller that is no helper, or else the outermost one.
+def _callers_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> list[Highlight]:
+    """If a fact happened in a line of a helper, return its caller. If that is a helper, too, add the nearest other one.
 
     Screen: raft-Start.
     """
     fact = next((fact for fact in facts if fact.stack[0].location == line.location), None)
     if fact is None or trial.state is None or not is_helper(line, trial):
-        return None
+        return []
     callers = [caller for caller in fact.stack if _function_of(caller, trial) != _function_of(line, trial)]
-    if not callers:
-        return None
-    caller = next((each for each in callers if not is_helper(each, trial)), callers[-1])
-    visit = trial.state.recording.traces.visit_of_caller(line, fact.visit, caller)
-    stack = fact.stack[fact.stack.index(caller) :]
-    return Highlight(caller, Fact(fact.time, fact.owner, "", stack, visit=visit))  # without a text, it gets no note
+    deciding = next((caller for caller in callers if not is_helper(caller, trial)), callers[-1] if callers else None)
+    highlights = []
+    for caller in dict.fromkeys([deciding, *callers[:1]]) if deciding else ():
+        visit = trial.state.recording.traces.visit_of_caller(line, fact.visit, caller)
+        stack = fact.stack[fact.stack.index(caller) :]
+        highlights.append(Highlight(caller, Fact(fact.time, fact.owner, "", stack, visit=visit)))  # with no note
+    return highlights
 
 
 def _comparisons_in_helpers(line: Line, trial: AnyModel) -> Iterator[Highlight]:

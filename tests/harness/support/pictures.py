@@ -98,7 +98,7 @@ def two_votes() -> PictureTrial:
     fake.now += 0.4
     first = fake.elects(2, 7, [0, 3], [1, 4])
     fake.state(2, 7, True)
-    fake.journal.noted(NoteText("checkOneLeader: 2 of {0: (7, False), 2: (7, True)}", "result"))
+    fake.journal.noted(NoteText("checkOneLeader: server 0 in term 7; server 2 as leader of term 7", "result"))
     fake.journal.connected(2, False)
     fake.now += 0.15
     second = fake.elects(4, 7, [0, 3], [1, 2])

@@ -36,7 +36,7 @@ def test_skeleton_fails_with_lab_message_and_line_of_test(lab: Lab) -> None:
             "    expected one leader, got none",
             "*tests/test_2a.py:*: in Test*",
             "    *cfg.checkOneLeader()",
-            "E*LabFailure: expected one leader, got none: connected servers said (term, leader) {0: (0, False), *} at * s",
+            "E*LabFailure: expected one leader, got none: GetState showed servers 0, 1 and 2 in term 0 at * s",
             "pytest -m 2A -k Test*2A --raft raft.skeleton -c * --sim --seed *",
         ]
     )

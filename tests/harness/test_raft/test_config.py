@@ -615,7 +615,7 @@ def test_applying_out_of_order_fails(cluster: Cluster) -> None:
 def test_wait_doubles_pauses_and_fails_after_thirty_rounds(cluster: Cluster, term: int) -> None:
     cfg = cluster.make(2)
     cluster.raft(0).apply(1, 7)
-    with raises("only 1 decided for index 1; wanted 2: servers that applied index 1: {0: 7}"):
+    with raises("only 1 decided for index 1; wanted 2: at index 1, server 0 had applied 7"):
         cfg.wait(1, 2, term)
     assert cluster.pauses == [0.01, 0.02, 0.04, 0.08, 0.16, 0.32, 0.64] + 23 * [1.28]
 

@@ -6,19 +6,27 @@ import pytest
 
 from labrpc.harness.trial import LogLine
 from labwatch.views.trial_log import MAX_LINES, shorten_log
-from raft._harness.differences import around_difference, around_index, describe_commands
+from raft._harness.differences import around_difference, around_index, describe_applied, describe_states
 
 pytestmark = pytest.mark.quick
 
 
 def test_log_is_shown_around_an_index() -> None:
     log = {index: 10 * index for index in range(1, 100)}
-    assert around_index(log, 50) == "{..., 47: 470, 48: 480, 49: 490, 50: 500, 51: 510, 52: 520, 53: 530, ...}"
-    assert around_index({1: "a", 2: "b"}, 2) == "{1: 'a', 2: 'b'}"
+    assert around_index(log, 50) == f"..., {', '.join(f'entry {index} = {index}0' for index in range(47, 54))}, ..."
+    assert around_index({1: "a", 2: "b"}, 2) == "entry 1 = 'a', entry 2 = 'b'"
 
 
-def test_long_commands_are_shortened() -> None:
-    assert describe_commands({0: "x" * 5000, 1: 7}) == f"{{0: '{'x' * 20}... of 5000 characters', 1: 7}}"
+def test_servers_with_equal_commands_are_named_together_and_long_commands_are_shortened() -> None:
+    long = f"'{'x' * 20}... of 5000 characters'"
+    described = describe_applied({0: "x" * 5000, 1: 7, 2: 7}, 3)
+    assert described == f"at index 3, server 0 had applied {long} and servers 1 and 2 had applied 7"
+    assert describe_applied({}, 3) == "at index 3, no server had applied a command"
+
+
+def test_servers_with_equal_states_are_named_together() -> None:
+    states = {0: (2, False), 1: (2, True), 2: (2, False)}
+    assert describe_states(states) == "servers 0 and 2 in term 2; server 1 as leader of term 2"
 
 
 def test_texts_are_shown_around_their_first_difference() -> None:

@@ -8,7 +8,7 @@ from labrpc.harness import LabFailure
 from labrun.record import Record, converted
 from labrun.report.sections import fit_failure, rows_of
 from labrun.report.sentences import count_rows, wrap
-from labrun.report.stored_finding import NO_FAILURE, Excerpt, Note, ShownCode, Statement, StoredFinding
+from labrun.report.stored_finding import NO_FAILURE, CallChain, Excerpt, Note, ShownCode, Statement, StoredFinding
 
 pytestmark = pytest.mark.quick
 
@@ -131,3 +131,26 @@ def test_name_of_a_function_leaves_the_room_to_a_later_excerpt():
     record = failure().with_findings([replace(NO_FAILURE, shown_code=ShownCode(excerpts)), cause])
     sections = fit_failure(record, "it broke", 80, 6).sections
     assert sections == [("likely causes", "a cause"), ("my.py:9 in vote", "    9 | grant()")]
+
+
+def test_second_excerpt_is_dropped_before_the_first_one_is_cut():
+    value = Statement(7, ("free = " + "vote is None and " * 8 + "True",), 1, is_lead=True)
+    first = Excerpt("my.py:9 in vote", (value, Statement(9, ("if free:",), is_lead=True)))
+    second = Excerpt("my.py:21 in send", (Statement(21, ("call()",), is_lead=True),))
+    record = failure(shown_code=ShownCode((first, second)))
+    shown = {height: dict(fit_failure(record, "it broke", 80, height).sections) for height in (6, 7, 9)}
+    assert shown[6] == {first.title: "    9 | if free:"}  # although the second excerpt would fit
+    assert list(shown[7]) == [first.title]
+    assert "7 | free =" in shown[7][first.title]
+    assert list(shown[9]) == [first.title, second.title]
+
+
+def test_long_chain_of_calls_keeps_its_first_and_its_last_calls_with_one_row_each():
+    calls = tuple((f"my.py:{n} in f{n}", f"f{n + 1}({'argument, ' * 9})") for n in range(1, 10))
+    record = failure(shown_code=ShownCode(chain=CallChain("calls that led to the exception", calls, "x = 1")))
+    [(_, text)] = fit_failure(record, "it broke", 80, 20).sections
+    rows = text.split("\n")
+    assert [row[:14].strip() for row in rows] == [
+        "my.py:1 in f1", "(5 more calls)", "my.py:7 in f7", "my.py:8 in f8", "my.py:9 in f9", "^ x = 1",
+    ]  # fmt: skip
+    assert max(map(len, rows)) == 80

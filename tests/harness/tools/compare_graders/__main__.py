@@ -89,11 +89,10 @@ def report(terms: Mapping[int, tuple[Outcome, Outcome]], intended: Sequence[Inte
 
     print("intended differences:")
     for intention, seeds in terms_by_intention.items():
-        end = f"; it ends the {intention.ends_comparison_of}'s comparison" if intention.ends_comparison_of else ""
+        end = "; it ends the student's comparison" if intention.ends_comparison else ""
         print(f"  {intention.kind.value} ({len(seeds)} terms{end}): {intention.reason}")
-    for scope in ("student", "term"):
-        ended = [seeds for intention, seeds in terms_by_intention.items() if intention.ends_comparison_of == scope]
-        print(f"the comparison of a {scope} ends early in {len(set().union(*ended))} of {len(terms)} terms")
+    ended = [seeds for intention, seeds in terms_by_intention.items() if intention.ends_comparison]
+    print(f"the comparison of a student ends early in {len(set().union(*ended))} of {len(terms)} terms")
     print("other differences:")
     for kind in (*(kind.value for kind in Kind), MISTAKE):
         print(f"  {kind}: {len(failures[kind])} of {len(terms)} terms")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from typing import Literal, NamedTuple
+from typing import NamedTuple
 
 from .outcomes import Difference, Kind, Outcome, differences
 
@@ -16,8 +16,8 @@ class Intended(NamedTuple):
     reason: str
     setting: str = ""  # a pattern for `Outcome.setting`, which may have {student}, if only some terms may differ
     # The older version gets the answers to the newer version's questions. So after some differences, it is in another
-    # state, and the rest of the term cannot be compared for this student, or for anybody.
-    ends_comparison_of: Literal["", "student", "term"] = ""
+    # state, and the rest of the term cannot be compared for this student.
+    ends_comparison: bool = False
 
     def covers(self, difference: Difference, setting: str) -> bool:
         if difference.kind != self.kind:
@@ -52,7 +52,7 @@ INTENDED = [
         "^a conflicting grade$",
         "`accept` holds for its grade and its score, also if a newer list comes before its upload",
         setting="accept for {student}",
-        ends_comparison_of="student",
+        ends_comparison=True,
     ),
     Intended((2, 1), Kind.QUESTION_NEW, "^a lower score$", LOWER),
     Intended((2, 1), Kind.QUESTION_GONE, "^a conflicting grade, replaced by a lower score$", LOWER),
@@ -87,8 +87,6 @@ def judge(old: Outcome, new: Outcome, intended: Sequence[Intended]) -> Iterator[
                 unexplained.append(difference)
                 continue
             yield difference, entry
-            if entry.ends_comparison_of == "term":
-                return
-            if entry.ends_comparison_of == "student":
+            if entry.ends_comparison:
                 incomparable_students.add(difference.student)
         yield from ((each, None) for each in unexplained if each.student not in incomparable_students)
