@@ -22,7 +22,9 @@ class MemberName(str):
 
 def as_declared(fields: Mapping[str, Any], cls: type) -> dict[str, Any]:
     """Restore the enums and tuples in the fields of a message that was decoded without its class."""
-    annotations = annotationlib.get_annotations(cls, format=annotationlib.Format.FORWARDREF)
+    annotations: dict[str, Any] = {}
+    for base in reversed(cls.__mro__):
+        annotations |= annotationlib.get_annotations(base, format=annotationlib.Format.FORWARDREF)
     defaults = {field.name: field.default for field in labgob.sent_fields(cls)}
     return {name: _as_declared(value, annotations.get(name), defaults.get(name)) for name, value in fields.items()}
 

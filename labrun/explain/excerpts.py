@@ -12,11 +12,11 @@ from __future__ import annotations
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
 from labrpc.harness.wording import one_line
 from labrun.explain.sanitizing import sanitize_facts
-from labrun.report.stored_finding import Excerpt, Note, Statement
+from labrun.report.stored_finding import Excerpt, Mark, Note, Statement
 from labwatch.findings.control_flow import ControlFlow, flow_in_recording, flow_in_visit, flow_up_to
 from labwatch.source.outline import Outline, Row, outline_around
 
@@ -30,10 +30,15 @@ if TYPE_CHECKING:
 
 CONTEXT = 4  # statements before and after a line
 MAX_STATEMENTS = 14  # before and after a line that stands for its function
-MAX_LINES = 6  # of one statement
+MAX_LINES = 4  # of one statement
 MAX_CODE = 200  # characters of a line
 MAX_NOTE = 200
-FILLERS = {"def": 6, "with": 3, "try": 3}  # are added to the ranks of rows that say little. The title has the `def`
+
+# A report with little room shows the lowest ranks. Only the order of these numbers is reasoned.
+LEAD = 1  # the rank of a line that an excerpt is about. Its main line has 0
+LITTLE_CONTEXT = 3  # for each statement between a row and a highlight that speaks for itself
+FURTHER_SKIPPED = 2  # is added in a skipped block, except for its first statement
+FILLERS = {"def": 6, "with": 3, "try": 3}  # are added for rows that say little. The title has the `def`
 
 
 def make_excerpts(
@@ -56,7 +61,10 @@ def make_excerpts(
 def _flow_of(
     outline: Outline, highlights: Sequence[Highlight], source: Source, recording: Recording | None
 ) -> ControlFlow | None:
-    """Return what has run in the visit that an excerpt shows. If it shows none, return what has ever run, or None."""
+    """Return what has run in the visit that an excerpt shows, or if it shows none, what has ever run.
+
+    None means that the lab does not even know whether the main line has run. The excerpt is then a plain listing.
+    """
     with_facts = [highlight for highlight in highlights if highlight.fact]
     if recording and with_facts and with_facts[0].fact:
         fact = with_facts[0].fact
@@ -94,65 +102,83 @@ def _make_excerpt(
 def _statements(
     outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
 ) -> Iterator[Statement]:
-    by_row: dict[Row, list[Highlight]] = defaultdict(list)
-    for highlight in highlights:
-        row = outline.row_at(highlight.line.number)
-        is_input = highlight.role in ("input", "value") and not (highlight.fact or highlight.note)
-        if not (is_input and by_row and flow and flow.ran(row) is False):  # such a line has given no value
-            by_row[row].append(highlight)
+    """Yield the rows with highlights, those around them, and those that any of these need."""
+    by_row = _highlights_by_row(outline, highlights, flow)
     ranks = _ranks(outline, by_row, flow)
     deciding = (flow or ControlFlow(outline, {})).deciding
     rows = list(ranks)
     for row in rows:  # which grow meanwhile
         rows += [needed for needed in deciding(row) if needed not in rows]
+    last_rank = max(ranks.values()) + 1  # of a row that is only needed
 
-    is_whole = True  # so far
-    for row in outline.rows:
+    for position, row in enumerate(outline.rows):
         if row not in rows:
-            is_whole = False
             continue
-        own = by_row.get(row, [])
-        length = max([MAX_LINES, *(_offset(highlight.line, row.lines) + 1 for highlight in own)])
-        lines = tuple(one_line(outline.code[number - 1].expandtabs(4), MAX_CODE) for number in row.lines[:length])
+        of_row = by_row.get(row, [])
+        lines = _code_of(row, of_row, outline)
+        notes = {note.text: note for note in _notes(of_row, row.lines, journal)}  # two facts may say the same
         yield Statement(
             row.lines.start,
             lines,
-            ranks.get(row, max(ranks.values()) + 1),
+            ranks.get(row, last_rank),
             _column(lines[0]),
-            tuple({note.text: note for note in _notes(own, row.lines, journal)}.values()),
+            tuple(notes.values()),
             needs=tuple(needed.lines.start for needed in deciding(row)),
             mark=_mark_of(row, flow) if flow else "",
-            is_lead=bool(own) and ranks.get(row, 0) <= 1,
-            follows_gap=not is_whole,
+            is_lead=bool(of_row) and ranks.get(row, last_rank) <= LEAD,
+            follows_gap=outline.rows[position - 1] not in rows,
         )
-        is_whole = len(lines) == len(row.lines)
 
 
-def _mark_of(row: Row, flow: ControlFlow) -> Literal["", "not run", "body not run"]:
+def _highlights_by_row(
+    outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None
+) -> dict[Row, list[Highlight]]:
+    """The first highlight's row comes first. An assignment that has not run has given no value, and is left out."""
+    by_row: dict[Row, list[Highlight]] = defaultdict(list)
+    for highlight in highlights:
+        row = outline.row_at(highlight.line.number)
+        is_input = bool(by_row) and highlight.role in ("input", "value") and not (highlight.fact or highlight.note)
+        if not (is_input and flow and _mark_of(row, flow) == "not run"):
+            by_row[row].append(highlight)
+    return by_row
+
+
+def _code_of(row: Row, highlights: Sequence[Highlight], outline: Outline) -> tuple[str, ...]:
+    """Return the first lines of a row, at least up to its highlights. Dots stand for the rest."""
+    length = max([MAX_LINES, *(_offset(highlight.line, row.lines) + 1 for highlight in highlights)])
+    lines = [one_line(outline.code[number - 1].expandtabs(4), MAX_CODE) for number in row.lines[:length]]
+    if length < len(row.lines):
+        lines[-1] += " ..."
+    return tuple(lines)
+
+
+def _mark_of(row: Row, flow: ControlFlow) -> Mark:
     is_only_keyword = row.kind in ("else", "except", "finally") and not row.has_inline_body  # its block has the marks
     if flow.ran(row) is False and not is_only_keyword:
-        return "not run"
+        return "not in this round" if flow.ran_in_other_round(row) else "not run"
     return "body not run" if row.has_inline_body and flow.entered(row) is False else ""
 
 
 def _ranks(outline: Outline, by_row: Mapping[Row, Sequence[Highlight]], flow: ControlFlow | None) -> dict[Row, int]:
-    """Rank the rows with highlights, and those around them. The row of the first highlight comes first."""
-    positions = {outline.rows.index(row): highlights for row, highlights in by_row.items()}
-    ranks = {next(iter(by_row)): 0}
-    is_whole_function = any(each.role == "function" for near in positions.values() for each in near)
-    reach = MAX_STATEMENTS if is_whole_function else CONTEXT
+    """Rank the rows with highlights, and those around them. A row's rank grows with its distance from a highlight."""
+    placed = [(outline.rows.index(row), highlight) for row, highlights in by_row.items() for highlight in highlights]
+    positions = [position for position, _ in placed]
+    reach = MAX_STATEMENTS if any(highlight.role == "function" for _, highlight in placed) else CONTEXT
     first, last = max(0, min(positions) - reach), max(positions) + reach
-    stop = max((at for at, near in positions.items() if any(each.is_reached for each in near)), default=last)
+    stop = max((position for position, highlight in placed if highlight.is_reached), default=last)
+
+    ranks = {next(iter(by_row)): 0}
     for position, row in enumerate(outline.rows[first : last + 1], first):
-        own = by_row.get(row, ())
-        is_marked = any(highlight.fact or highlight.note for highlight in own)
-        if flow and not is_marked and _says_nothing(row, flow, follows_stop=position > stop):
+        highlights = by_row.get(row, ())
+        is_marked = any(highlight.fact or highlight.note for highlight in highlights)
+        has_given_value = flow is not None and bool(highlights) and flow.ran_in_other_round(row)
+        if flow and not (is_marked or has_given_value) and _says_nothing(row, flow, follows_stop=position > stop):
             continue
-        rank = min(_rank_at(position - other, each) for other, near in positions.items() for each in near)
-        if not own:
+        rank = min(_rank_at(position - other, highlight) for other, highlight in placed)
+        if not highlights:
             rank += FILLERS.get(row.kind, 0)
-        if flow and not is_marked and flow.ran(row) is False and row.parent and row.parent.block[0] is not row:
-            rank += 2  # the first statement of a skipped block tells most about it
+            if flow and flow.ran(row) is False and row.parent and row.parent.block[0] is not row:
+                rank += FURTHER_SKIPPED
         ranks.setdefault(row, rank)
     return ranks
 
@@ -180,16 +206,19 @@ def _below_head(highlight: Highlight, outline: Outline) -> Highlight:
 
 def _rank_at(distance: int, highlight: Highlight) -> int:
     """The rank that a highlight gives to a statement, which is `distance` statements after it."""
-    if highlight.role == "function":
-        return 2 + abs(distance) // 2
-    if highlight.role == "input" and highlight.fact:  # a further fact needs no context
-        return 2 + 3 * abs(distance)
-    if highlight.role in ("helper", "value"):
-        return 1 + 3 * abs(distance)
-    is_in_branch = distance > 0 and highlight.fact is not None and highlight.fact.has_code  # of a marked condition
-    if highlight.role == "line" and is_in_branch:
-        return distance
-    return abs(distance) + (1 if highlight.role == "line" else 2)
+    match highlight.role:
+        case "line" if distance > 0 and highlight.fact and highlight.fact.has_code:
+            return distance  # the branch of a marked condition precedes the lines before that condition
+        case "line":
+            return LEAD + abs(distance)
+        case "helper" | "value":
+            return LEAD + LITTLE_CONTEXT * abs(distance)
+        case "input" if highlight.fact:
+            return LEAD + 1 + LITTLE_CONTEXT * abs(distance)
+        case "input":
+            return LEAD + 1 + abs(distance)
+        case "function":  # any of its lines may be the wrong one
+            return LEAD + 1 + abs(distance) // 2
 
 
 def _column(line: str) -> int:

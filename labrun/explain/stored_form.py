@@ -122,7 +122,7 @@ def _with_evidence(
 def _chain_of(stack: Stack, trial: AnyModel) -> CallChain | None:
     """A single call needs no chain, because it has an excerpt."""
     lines = [line for line in stack.lines if line.file not in trial.evidence.references]
-    if len(lines) < 2:
+    if len(lines) < 2 or not stack.is_whole:
         return None
     calls = tuple((one_line(f"{line} in {line.function}"), code_at(line)) for line in reversed(lines))
     (values,) = sanitize_facts([stack.values], trial.evidence.journal)

@@ -68,10 +68,9 @@ def _indentation(line: str) -> int:
 def _statement_rows(statement: Statement, notes: Sequence[Note], margin: int, room: int) -> Iterator[str]:
     for position, line in enumerate(statement.lines):
         code = line[min(margin, _indentation(line)) :]
-        if statement.mark and position == 0:
-            code += "  " + f"# {statement.mark}".replace(" ", _GLUE)
-        first, *continued = _wrap(code, room, _indentation(code) + 8)
-        yield f"{statement.number + position:5} | {first}"
+        mark = f"  # {statement.mark}" if statement.mark and position == 0 else ""
+        first, *continued = _wrap(code, max(room - len(mark), MIN_WIDTH), _indentation(code) + 8)
+        yield f"{statement.number + position:5} | {first}{mark}"
         yield from (f"      | {row}" for row in continued)
         column = _indentation(code) if position else statement.column - margin
         for note in notes:

@@ -135,13 +135,15 @@ class _Report:
 
     def additions(self) -> Iterator[Sequence[object]]:
         """Yield the groups of parts that are shown together, the most important one first."""
-        first, later = self._excerpts[:1], self._excerpts[1:]
+        later = self._excerpts[1:]
+        leads = [_parts_for(lead, self._excerpts[0]) for lead in _leads_of(self._excerpts[0])] if self._excerpts else []
         others = _texts(cause for cause in self._record.found_by("diagnosis") if cause.is_other_mistake)
         yield [_CHAIN]
-        yield from (_parts_for(excerpt.main, excerpt) for excerpt in first)
+        yield from leads[:1]  # the line in the first title
         yield from ([excerpt] for excerpt in self._excerpts)  # the names of those whose code does not fit
+        yield from leads[1:2]  # such as the line that has computed its bad value
         yield from ([note] for note in self._code.notes)
-        yield from (_parts_for(lead, excerpt) for excerpt in first for lead in _leads_of(excerpt))
+        yield from leads[2:]
         yield from ([cause] for cause in self._causes[1:] if cause not in others)
         has_values = any(statement.notes for excerpt in self._excerpts for statement in excerpt.statements)
         if not has_values:  # the fact may say how to get them
@@ -247,8 +249,8 @@ def history_of(record: Record) -> list[Section]:
 
 def _leads_of(excerpt: Excerpt) -> list[Statement]:
     """Return the statements that an excerpt is about, the main one first."""
-    leads = [statement for statement in excerpt.statements if statement.is_lead]
-    return sorted([excerpt.main, *leads], key=lambda statement: (statement.rank, not statement.notes))
+    others = [statement for statement in excerpt.statements if statement.is_lead and statement is not excerpt.main]
+    return [excerpt.main, *sorted(others, key=lambda each: (not each.notes, abs(each.number - excerpt.main.number)))]
 
 
 def _parts_for(statement: Statement, excerpt: Excerpt) -> list[object]:

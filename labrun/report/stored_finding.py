@@ -13,6 +13,9 @@ LAB_WARNING = "warning: term changed"  # begins the only warning that Go's tests
 CALLS = "calls"  # begins the title of a CallChain
 LEAK = "LeakWarning"  # the kind of a finding about a thread that outlives Kill
 
+Mark = Literal["", "not run", "not in this round", "body not run"]
+"""Says that a statement has not run. The last one is for a line like `if done: return`."""
+
 FoundBy = Literal[
     "failure",  # the failure itself, with the name of its mistake and the facts and code of its report
     "diagnosis",  # a likely cause of the failure
@@ -42,9 +45,9 @@ class Statement:
     column: int = 0  # at which the notes point
     notes: tuple[Note, ...] = ()
     needs: tuple[int, ...] = ()  # the numbers of the statements that have decided whether it runs
-    mark: Literal["", "not run", "body not run"] = ""  # the second one is for a line like `if done: return`
+    mark: Mark = ""
     is_lead: bool = False  # whether its excerpt is about it, so that it gets its room before a later excerpt does
-    follows_gap: bool = False  # whether its excerpt lacks the statement before it, or the end of that statement
+    follows_gap: bool = False  # whether its excerpt lacks the statement before it
 
 
 @dataclass(frozen=True)

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from itertools import islice
+from pathlib import PurePath
 from typing import Any
 from warnings import WarningMessage
 
@@ -13,6 +15,7 @@ from labrun.record import cause_of, message_of
 from labwatch.source import Complaint, Line, Raised, Source
 from labwatch.source.lines import Span
 
+REMOTE_FRAME = re.compile(r'^  File "(.+)", line (\d{1,9}), in ([\w<>]{1,80})$', re.MULTILINE)
 CAUSES_WITH_FACTS = ("lab", "died", "paper", "duty", "deadlock")
 
 
@@ -58,14 +61,15 @@ def describe_error(failure: BaseException, source: Source) -> Raised:
         exception = failure.__cause__
 
     frames = tuple(_frames_of(exception, source))[::-1]
+    remote_place = getattr(exception, "remote_place", "")
     return Raised(
         describe_exception(exception),
         frames[0][0] if frames else None,
-        frames,
+        _remote_frames(str(exception), remote_place, source) if remote_place else frames,
         message_of(failure),
         servers_of(failure),
         _stack_of_endless_loop(failure, source),
-        getattr(exception, "remote_place", ""),
+        remote_place,
         is_broken_rule=cause_of(failure) == "paper",
     )
 
@@ -76,6 +80,18 @@ def _stack_of_endless_loop(failure: BaseException, source: Source) -> tuple[Line
         return ()
     lines = [source.line(*place) for place in getattr(failure, "stack", ())]
     return tuple(line for line in lines if source.has_file(line.file))
+
+
+def _remote_frames(traceback: str, innermost: str, source: Source) -> tuple[tuple[Line, Span], ...]:
+    """Read the lines in the text of an isolated server's traceback. A sandbox has the files in another folder."""
+    frames: list[tuple[Line, Span]] = []
+    place = ""
+    for path, number, function in REMOTE_FRAME.findall(traceback.rpartition("Traceback (most recent call last)")[2]):
+        place = f"{PurePath(path).name}:{number}"
+        lines = (source.line(file, int(number), function) for file in source.paths)
+        if line := next((line for line in lines if path.endswith(f"/{line.name}")), None):
+            frames.insert(0, (line, (0, 0, 0, 0)))
+    return tuple(frames) if innermost.endswith(place) else ()  # otherwise the text has lost its end
 
 
 def _frames_of(exception: BaseException, source: Source) -> Iterator[tuple[Line, Span]]:

@@ -20,6 +20,8 @@ from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import value_text
 
+MAX_CHANGES = 2
+MAX_INPUTS = 2  # assignments that are shown with the failing line
 MAX_LINES = 3  # the failing line and its callers, whose fields count as used
 
 
@@ -33,10 +35,12 @@ def exception(trial: AnyModel) -> Iterator[Finding]:
         return
     died = next((e for e in trial.evidence.all_events if isinstance(e, j.Died)), None)
     raised = state.recording.raised if state else None
-    found = Finding(explains=(STAGE,), notes=list(_life_of_server(trial, died, raised)))
-    if calls := failing_calls(trial):
+    calls = failing_calls(trial)
+    is_in_kill = any(call.line.function == "Kill" for call in calls)
+    found = Finding(explains=(STAGE,), notes=[] if is_in_kill else list(_life_of_server(trial, died, raised)))
+    if calls:
         yield _with_calls(found, calls, error.text, trial)
-    elif line := _line_in(died.where if died else error.place, source):  # an isolated server sends no traceback
+    elif line := _line_in(died.where if died else error.place, source):  # an isolated server's traceback was cut
         yield replace(found, quoted=line, stack=Stack("the exception", [line]))
     elif died:
         yield _with_start_of_thread(found, _starts_of_thread(source, died), error.text, source)
@@ -47,7 +51,8 @@ def _with_calls(found: Finding, calls: Sequence[FailingCall], error: str, trial:
     first, *others = shown = calls_to_show(calls, trial)
     innermost = calls[0]
     stack = Stack("the exception", innermost.stack, _describe_values(innermost, trial, is_innermost=True))
-    found = replace(found, quoted=first.line, lines=[call.line for call in others[-1:]], stack=stack)
+    lines = [call.line for call in others[-1:]]
+    found = replace(found, quoted=first.line, lines=lines, inputs=first.assignments[:MAX_INPUTS], stack=stack)
 
     state = trial.state
     raised = state.recording.raised if state else None
@@ -132,13 +137,12 @@ def _earlier_steps(state: StateIndex[Any], raised: Raise, error: str) -> Iterato
         yield from _missing_fields(state, owner, raised, state.code.variables_read(origin.stack[0]))
     decision = state.decision_before(owner, origin, raised.changes)
     by_condition = state.code.variables_read(decision.line) if decision else []
-    changes = state.changes_before(owner, [*used, *by_condition], raised.changes)
-    changes.sort(key=lambda change: -change.time)
-    changes = sorted((c for c in changes if not is_opaque(c.new) and c.field != "me"), key=is_constant)
-    yield from state.facts(changes[:2])
+    last_changes = state.changes_before(owner, [*used, *by_condition], raised.changes)
+    # A lock or a field's first value tells nothing about this run.
+    changes = [change for change in last_changes if not is_opaque(change.new) and not is_constant(change)]
+    yield from state.facts(sorted(changes, key=lambda change: -change.time)[:MAX_CHANGES])
     if decision:
         yield state.decided(decision)
-    yield from state.facts(change for change in changes[2:] if not is_constant(change))
 
 
 def _missing_fields(state: StateIndex[Any], owner: Owner, raised: Raise, used: Sequence[Variable]) -> Iterator[Fact]:

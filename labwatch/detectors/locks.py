@@ -114,21 +114,24 @@ def _describe_self_deadlock(own: SelfDeadlock, trial: AnyModel) -> Finding:
             f"{waits}, which it has taken earlier and not released",
             "does each path through that function release the lock, also before `continue`?",
             quoted=own.at,
+            stack=Stack("the wait", [own.at]),
         )
     if source.functions_at(own.held_at) == source.functions_at(own.at) and own.held_at.number < own.at.number:
         return Finding(
             f"{waits}, which it already holds: the same function took it at {own.held_at}",
             quoted=own.at,
             lines=[own.at, own.held_at],
+            stack=Stack("the wait", [own.at]),
         )
     stack = _stack_of(own, trial)
+    calls = [line._replace(function=line.function.rpartition(".")[2]) for line in stack]
     between = stack[1 : stack.index(own.held_at)] if own.held_at in stack else []
     return Finding(
         f"{waits}, which it already holds: {own.held_at.function} took it, and is at {own.held_at}",
         places=between,
         quoted=[*between, own.held_at][0],
         lines=[own.at, own.held_at],
-        stack=Stack("the wait", [line._replace(function=line.function.rpartition(".")[2]) for line in stack]),
+        stack=Stack("the wait", calls or [own.at, own.held_at], is_whole=bool(calls)),
     )
 
 

@@ -15,7 +15,7 @@ from labwatch.detectors.waits import ALL_DELAYS, has_stalled
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import DEFECT, Finding, Link, Stack, diagnosis
 from labwatch.source import Line, Source
-from labwatch.source.data_flow import assignments_before, names_of_object, nodes_at
+from labwatch.source.data_flow import argument_for, assignments_before, names_of_object, nodes_at
 
 BLOCKED = "thread waits for a blocked one"
 GETS, PUTS = ("get", "get_nowait"), ("put", "put_nowait")
@@ -33,13 +33,32 @@ ENDINGS = {
 @diagnosis("thread waits for itself", DEFECT, explains=(*ALL_DELAYS, "wait with a lock held", BLOCKED))
 def waits_for_itself(trial: AnyModel) -> Iterator[Finding]:
     """When the test failed, a thread waited without a timeout for a line that no other thread runs."""
+    source = trial.evidence.source
     for thread, stack in _waiting_threads(trial):
-        if awaited := _line_that_ends_wait(thread, stack, stack[-1].function, trial.evidence.source):
-            observation = (
-                f"{_name_of(thread)} waits for itself: it is inside {thread.call} at {stack[0]}, and no other thread "
-                f"runs {awaited}, in {awaited.function}, which would let it go on"
-            )
-            yield _about(thread, stack, observation, trial)
+        root = stack[-1].function
+        # A thread that has nothing to do waits in code of its own. One that waits for itself has used that of others.
+        if thread.call != "Queue.put" and _runs_only_in(root, stack[0], source.piece_of(stack[0])):
+            continue
+        waits = f"{_name_of(thread)} waits for itself: it is inside {thread.call} at {stack[0]}"
+        if awaited := _line_that_ends_wait(thread, stack, root, source):
+            reason = f"no other thread runs {awaited}, in {awaited.function}, which would let it go on"
+            yield _about(thread, stack, f"{waits}, and {reason}", trial)
+        elif pool := _own_pool_without_other_workers(thread, stack, source.piece_of(stack[0])):
+            yield _about(thread, stack, f"{waits}, and is the only worker of the pool ({pool})", trial)
+
+
+def _own_pool_without_other_workers(thread: ThreadFacts, stack: Sequence[Line], source: Source) -> Line | None:
+    """Return the line of a pool with one worker, if that worker waits for a Future that only the pool can have made."""
+    pools = [node for node in source.nodes(ast.Call) if name_of(node.func) in ("ThreadPoolExecutor", "Future")]
+    if (
+        not thread.is_of_pool
+        or thread.call != "Future.result"
+        or len(pools) != 1
+        or _has_timeout(thread, stack, source)
+    ):
+        return None
+    workers = argument_for("max_workers", ["max_workers"], pools[0])
+    return source.lines[pools[0]] if isinstance(workers, ast.Constant) and workers.value == 1 else None
 
 
 @diagnosis(BLOCKED, DEFECT, explains=(*ALL_DELAYS, "wait with a lock held"))
@@ -103,8 +122,8 @@ def _line_that_ends_wait(thread: ThreadFacts, stack: Sequence[Line], root: str, 
         return None
     needs = [_calls_on(wait, ENDINGS[thread.call], source)]
     # A thread that has put a request into a queue, and waits for the answer, also needs that queue's reader.
-    for function in source.functions_at(stack[0])[:1] if len(stack) > 1 else ():
-        for put, line in source.executed(ast.Call, inside=function):
+    if functions := source.functions_at(stack[0]):
+        for put, line in source.executed(ast.Call, inside=functions[0]):
             if name_of(put.func) in PUTS and line.number < stack[0].number:
                 needs.append([get for get in _calls_on(put, GETS, source) if get.location != stack[0].location])
     for lines in needs:
@@ -152,20 +171,25 @@ def _runs_only_in(root: str, line: Line, source: Source, callees: tuple[str, ...
     """Whether all calls that lead to a line begin in the function `root`, which no line calls as a function."""
     function = line.function
     if function == root:
-        return not source.calls_of(root) and not root[0].isupper()  # otherwise the lab calls it, in many threads
+        return not source.calls_of(root) and not _is_of_api(root)
     if function in callees:
         return True
     calls = [source.lines[call] for call in source.nodes(ast.Call) if name_of(call.func) == function]
     uses = [node for node in source.nodes(ast.Attribute, ast.Name) if name_of(node) == function]
-    if not calls or len(uses) > len(calls) or function[0].isupper():  # a line may pass it to another thread
+    if not calls or len(uses) > len(calls) or _is_of_api(function):  # a line may pass it to another thread
         return False
     return all(_runs_only_in(root, call, source, (*callees, function)) for call in calls)
+
+
+def _is_of_api(function: str) -> bool:
+    """Whether the lab or the network may call a function, in any thread, as they call GetState and the handlers."""
+    return function[:1].isupper()
 
 
 def _entry_into_wait(stack: Sequence[Line], source: Source) -> Line:
     """Return the line that has called a function which is meant for other threads, or else the line that waits."""
     for callee, caller in pairwise(stack):
-        if callee.function[0].isupper():  # a part of the API, such as GetState
+        if _is_of_api(callee.function):
             return caller
     is_in_shared_helper = len(stack) > 1 and len(source.calls_of(stack[0].function)) > 1
     return stack[1] if is_in_shared_helper else stack[0]

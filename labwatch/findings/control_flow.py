@@ -10,7 +10,7 @@ The answers come from the traces of one visit, from a whole recording, or from t
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 
 from labwatch.source import Line, Source
 from labwatch.source.outline import Outline, Row
@@ -22,9 +22,10 @@ EXITS = (ast.Return, ast.Raise, ast.Break, ast.Continue)
 
 
 class ControlFlow:
-    """`known` says for some statements of an outline whether they have run."""
+    """`known` says for some statements of an outline whether they have run. `in_call` have run in any round."""
 
-    def __init__(self, outline: Outline, known: Mapping[ast.stmt, bool]) -> None:
+    def __init__(self, outline: Outline, known: Mapping[ast.stmt, bool], in_call: Container[ast.stmt] = ()) -> None:
+        self._in_call = in_call
         self._rows = outline.rows
         self._known = known
 
@@ -40,6 +41,10 @@ class ControlFlow:
                 return None
             return False if any(earlier) else self.ran(row.parent)
         return self.entered(row)
+
+    def ran_in_other_round(self, row: Row) -> bool:
+        """Whether a statement that this round of a loop has not run has run in the same call."""
+        return self.ran(row) is False and row.statement is not None and row.statement in self._in_call
 
     def entered(self, clause: Row) -> bool | None:
         """Whether the block of a clause has begun."""
@@ -121,7 +126,7 @@ def flow_in_visit(outline: Outline, line: Line, visit: Visit, recording: Recordi
             flags = traces[rounds + 1 if is_in_own_round else rounds].flags
             if slots[statement] < len(flags):  # unless the file has changed since the trial
                 known[statement] = bool(flags[slots[statement]])
-    return ControlFlow(outline, known)
+    return ControlFlow(outline, known, {statement for statement in known if traces[0].flags[slots[statement]]})
 
 
 def _loops_around(row: Row) -> list[Row]:

@@ -107,6 +107,7 @@ class Stack(NamedTuple):
     end: str  # what they have led to, such as "the exception"
     lines: Sequence[Line]  # innermost first
     values: str = ""  # in the innermost call
+    is_whole: bool = True  # otherwise calls between the lines are unknown
 
 
 @dataclass(frozen=True)
@@ -142,6 +143,7 @@ class Finding:
     blamed: Line | None = None  # a line that looks wrong in the source; it explains nothing unless it has run
     quoted: Line | None = None  # a line whose code the report shows, if none is blamed
     lines: Sequence[Line | None] = ()  # further lines to show
+    inputs: Sequence[Line] = ()  # the lines that have computed the local variables behind `quoted`
     stack: Stack | None = None  # of the thread that it is about
     notes: Sequence[str] = ()  # true sentences that accuse nothing. They follow the stack
     facts: Sequence[Fact] = ()  # if the detector has read the recording itself

@@ -116,11 +116,11 @@ def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highl
         inputs += _inputs_of(highlight.line, trial)
     of_first = [each for each in highlights if _function_of(each.line, trial) == _function_of(first.line, trial)]
     deciding = [each for each in of_first if each.fact and each.fact.has_code]  # conditions
-    if first.is_reached or not any(
-        finding.lines for finding in findings
-    ):  # otherwise the detector knows where else to look
+    if not any(finding.lines or finding.inputs for finding in findings):  # otherwise the detector knows where to look
         deciding += of_first[:1]
-    chosen = *highlights, *_deciding_values(deciding, trial), *inputs
+    values = [Highlight(line, role="value") for finding in findings for line in finding.inputs]
+    values = [value for value in values if _function_of(value.line, trial) in by_function]
+    chosen = *highlights, *values, *_deciding_values(deciding, trial), *inputs
     return tuple(highlight for highlight in chosen if highlight.line.file not in trial.evidence.references)
 
 
@@ -166,6 +166,8 @@ def _lines_with_a_reason(
         fact_at = {fact.stack[0].location: fact for fact in reversed(facts)}
         lines = list(dict.fromkeys(_named_lines(finding)))[:MAX_FUNCTIONS]  # further ones only show the way there
         on_stack = {line.location for line in finding.stack.lines} if finding.stack else set()
+        if trial.state is None:  # then the lab knows of a line only from a stack, as at a wait
+            on_stack |= {line.location for line in lines if trial.evidence.source.has_run(line)}
         highlights = [
             Highlight(line, fact_at.get(line.location), is_reached=line.location in on_stack) for line in lines
         ]

@@ -85,6 +85,8 @@ class Outline:
             end = statement.lineno if is_definition else statement.end_lineno or end
             self._add_clause("simple", statement.lineno, end, statement, (), parent)
             return
+        if end < len(self.code) and self.code[end].lstrip().startswith(")"):  # as in `if (`, a condition, and `):`
+            end += 1
         clause = self._add_clause(kind, statement.lineno, end, statement, getattr(statement, "body", ()), parent)
         clause.earlier = earlier
         if isinstance(statement, ast.Match):

@@ -266,8 +266,9 @@ class Recorder:
         if self._is_on and isinstance(event, j.Failed | j.Crash | j.End):
             for owner in list(self._running):
                 self._refresh(owner)
-        if isinstance(event, j.End):
+        if isinstance(event, j.End):  # the clean-up wakes threads, whose further lines are no part of the trial
             self.recording.traces.freeze()
+            self.recording.ran = {path: places.copy() for path, places in self.recording.ran.items()}
         if event.time > self._next_switch or isinstance(event, j.End):
             self._stop()
         elif isinstance(event, j.Crash):

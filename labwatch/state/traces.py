@@ -63,7 +63,7 @@ class Traces:
             if callee is not None:
                 self._traces[callee] = self._traces[callee]._replace(caller=line, visit_of_caller=visit)
             if not visit or (line.file, visit[-1]) in self._traces:
-                return
+                return  # an earlier event of this round has kept it, and its callers
             is_new_call = (line.file, visit[0]) not in self._traces
             variables = frame.f_locals
             for depth, number in enumerate(visit):
@@ -72,7 +72,7 @@ class Traces:
                     return
                 self._traces.setdefault((line.file, number), Trace(line.function, flags))
             if not is_new_call:
-                return
+                return  # an earlier round has kept the callers
             callee = line.file, visit[0]
 
     def freeze(self) -> None:

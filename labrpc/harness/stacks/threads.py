@@ -84,6 +84,7 @@ class ThreadFacts:
     call: str  # the function of a library or of the harness that the innermost line has called, or ""
     holds: tuple[str, ...]  # the names of locks
     awaits: AwaitedLock | None
+    is_of_pool: bool = False  # whether it is a worker of a ThreadPoolExecutor
 
     def outside(self, files: Container[str]) -> ThreadFacts:
         """Treat some files as a library: if the thread has entered them from other code, place it at that call."""
@@ -164,6 +165,7 @@ class Stacks:
         frames = self._frames[thread]
         own = list(filter(is_of_program, frames))
         inner = frames[: frames.index(own[0])] if own else []
+        outer = frames[frames.index(own[-1]) :] if own else []
         inner = [f for f in inner if _is_visible(f) or "<locals>" not in f.f_code.co_qualname]  # without our wrappers
         return ThreadFacts(
             self.name(thread),
@@ -174,6 +176,7 @@ class Stacks:
             inner[-1].f_code.co_qualname if inner else "",
             tuple(name for holder, name in self._holders.values() if holder is thread),
             self._awaited(thread),
+            any(f.f_globals.get("__name__") == "concurrent.futures.thread" for f in outer),
         )
 
     def _awaited(self, thread: Thread) -> AwaitedLock | None:
@@ -217,7 +220,8 @@ class Stacks:
             holding = next((frame for frame in callers if any(lock is held for _, held in _held_in(frame))), None)
             if holding is not None and path not in locks_at(at.f_code, at.f_lasti).released:
                 yield self.name(thread), _name_of_lock(at, path), _place(_outside_decorator(at)), _place(holding)
-            elif line := locks_at(at.f_code, at.f_lasti).held.get(path):
+            elif own_path := next((each for each, held in _held_in(at) if held is lock), None):  # or of its Condition
+                line = locks_at(at.f_code, at.f_lasti).held[own_path]
                 yield self.name(thread), _name_of_lock(at, path), _place(at), replace(_place(at), line=line)
 
     def _lock_at_line(self, thread: Thread) -> tuple[FrameType, str, Any] | None:

@@ -14,9 +14,10 @@ from typing import NamedTuple
 from labrpc.harness.stacks.source_files import head_of, name_of
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.locate import is_helper, size_of_function
+from labwatch.findings.origins.assignments import assignments_to
 from labwatch.source import Line, Source
 from labwatch.source.code import span_of, split_chain
-from labwatch.source.data_flow import argument_for, assignments_before, nodes_at, operands_in, parameters_of
+from labwatch.source.data_flow import argument_for, calls_to, nodes_at, operands_in, parameters_of
 from labwatch.state.values import ABSENT, Object, Opaque, Value, values_at
 from labwatch.state.visits import Visit
 
@@ -33,10 +34,17 @@ class FailingCall(NamedTuple):
     variables: Mapping[str, Value]  # local ones; empty without a recording
     visit: Visit
     suspects: Sequence[ast.expr] = ()  # the parts of the line that the bad value has come from
+    assignments: Sequence[Line] = ()  # that have computed the suspects' local variables, the nearest one first
+    parameters: Sequence[str] = ()  # from which the suspects are computed. `args.term` is a field, and no parameter
 
     @property
     def line(self) -> Line:
         return self.stack[0]
+
+    @property
+    def got_value_from_caller(self) -> bool:
+        """Whether a suspect is a parameter itself, and not only computed from one."""
+        return any(isinstance(suspect, ast.Name) and suspect.id in self.parameters for suspect in self.suspects)
 
 
 def failing_calls(trial: AnyModel) -> list[FailingCall]:
@@ -65,36 +73,34 @@ def failing_calls(trial: AnyModel) -> list[FailingCall]:
         call = FailingCall(stack[depth:], expression, *_recorded_at(line, trial))
         if not calls:
             suspects = _suspects(call, error.text, trial)
-        elif MISSING_ATTRIBUTE.search(error.text) and not _has_parameter_as_suspect(calls[-1], source):
+        elif MISSING_ATTRIBUTE.search(error.text) and not calls[-1].got_value_from_caller:
             suspects = []  # the wrong object is an item or a result, so the arguments that have selected it are right
         else:
             suspects = _arguments(call, calls[-1], source)
-        calls.append(call._replace(suspects=suspects))
+        calls.append(_with_suspects(call, suspects, trial))
     return calls
 
 
 def calls_to_show(calls: Sequence[FailingCall], trial: AnyModel) -> list[FailingCall]:
-    """Return the calls whose code says most about the bad value, the innermost one first.
-
-    A short function that has only got the value from its caller is left out, because its row in the chain says enough.
-    The others have made the value, have read it from a field, or should have checked it.
-    """
-    source = trial.evidence.source
-    on_the_way = [calls[0], *(call for call in calls[1:] if call.suspects)]
+    """Return the calls whose code says most about the bad value, the innermost one first."""
+    *passing_on, source_of_value = [calls[0], *(call for call in calls[1:] if call.suspects)]
     shown = []
-    for call in on_the_way:
-        is_passed_on = _has_parameter_as_suspect(call, source)
-        computes_it = call is not calls[0] and size_of_function(call.line, trial) > 1 and not is_passed_on
-        if computes_it or not is_helper(call.line, trial) or call is on_the_way[-1]:
-            shown.append(call)
-            if not is_passed_on:
-                break
-    return shown
+    for call in passing_on:
+        if _row_says_enough(call, trial, has_raised=call is calls[0]):
+            continue
+        shown.append(call)
+        if not call.got_value_from_caller:  # so it has made the value, and its callers have only had a part in it
+            return shown
+    return [*shown, source_of_value]
 
 
-def _has_parameter_as_suspect(call: FailingCall, source: Source) -> bool:
-    parameters = _parameters_behind(call, source)
-    return any(isinstance(suspect, ast.Name) and suspect.id in parameters for suspect in call.suspects)
+def _row_says_enough(call: FailingCall, trial: AnyModel, *, has_raised: bool) -> bool:
+    """Whether a call that has used a parameter needs no excerpt, because the chain has its line."""
+    if not is_helper(call.line, trial):
+        return False  # it may lack a check
+    if has_raised or call.got_value_from_caller:
+        return True  # such as `Log.__getitem__`, or a `term_at` that calls it
+    return size_of_function(call.line, trial) == 1  # otherwise it has computed the value in further lines
 
 
 def _recorded_at(line: Line, trial: AnyModel) -> tuple[dict[str, Value], Visit]:
@@ -153,44 +159,41 @@ def _arguments(caller: FailingCall, callee: FailingCall, source: Source) -> list
             call = ast.Call(caller.expression, [index], [])
         case ast.Call(function) as call if callee.line.function in (name_of(function), "__init__"):
             pass
+        case None if found := list(calls_to(callee.line.function, caller.line, source)):  # as in an isolated server
+            call = found[0]
         case _:
             return []
     parameters = parameters_of(functions[0])
-    arguments = (argument_for(name, parameters, call) for name in _parameters_behind(callee, source))
+    arguments = (argument_for(name, parameters, call) for name in callee.parameters)
     return [argument for argument in arguments if argument is not None]
 
 
-def _parameters_behind(call: FailingCall, source: Source) -> list[str]:
-    """Return the parameters from which a call's suspects are computed. `args.term` is a field, and no parameter."""
-    parameters = [name for function in source.functions_at(call.line)[:1] for name in parameters_of(function)]
-    names = (each.id for each in inputs_of(call, source) if isinstance(each, ast.Name))
-    return [name for name in dict.fromkeys(names) if name in parameters]
-
-
-def inputs_of(call: FailingCall, source: Source) -> list[ast.expr]:
-    """Return the operands of a call's suspects, and then those from which it has computed its local variables."""
-    inputs = [(operand, call.line) for suspect in call.suspects for operand in operands_in(suspect)]
-    followed = set()
-    for operand, line in inputs:  # which grow meanwhile
-        if isinstance(operand, ast.Name) and operand.id not in followed:
-            followed.add(operand.id)
-            for value, place in assignments_before(line, operand.id, source):
-                inputs += [(each, place) for each in operands_in(value)]
-    return [operand for operand, _ in inputs]
+def _with_suspects(call: FailingCall, suspects: Sequence[ast.expr], trial: AnyModel) -> FailingCall:
+    """Add a call's suspects, and follow their local variables back to assignments and parameters."""
+    source = trial.evidence.source
+    all_parameters = [name for function in source.functions_at(call.line)[:1] for name in parameters_of(function)]
+    lines, names = [], []
+    operands = [(operand, call.line) for suspect in suspects for operand in operands_in(suspect)]
+    for operand, line in operands:  # which grow meanwhile
+        if not isinstance(operand, ast.Name) or operand.id in names:
+            continue
+        names.append(operand.id)
+        for value, place in assignments_to(operand.id, line, call.visit, source, trial.state):
+            lines.append(place)
+            operands += [(each, place) for each in operands_in(value)]
+    parameters = [name for name in names if name in all_parameters]
+    return call._replace(suspects=suspects, assignments=list(dict.fromkeys(lines)), parameters=parameters)
 
 
 # --- the values ---
 
 
 def values_in(call: FailingCall, trial: AnyModel, *, is_innermost: bool) -> Iterator[tuple[str, Value]]:
-    """Yield the recorded values of a call's inputs, each after its code. The innermost call also has its container."""
+    """Yield the recorded values of a call's suspects, each after its code, and of the container that has raised."""
     operands = [operand for suspect in call.suspects for operand in operands_in(suspect)]
     if is_innermost and call.expression:
         operands += operands_in(call.expression)
-    parameters = _parameters_behind(call, trial.evidence.source)
-    for earlier in inputs_of(call, trial.evidence.source):
-        if not isinstance(earlier, ast.Name) or earlier.id in parameters:  # a local variable may have changed since
-            operands.append(earlier)
+    operands += [ast.Name(name) for name in call.parameters]
     by_code = {ast.unparse(operand).removeprefix("self."): operand for operand in operands}
     for code, operand in by_code.items():
         yield code, _value_of(operand, call, trial)

@@ -132,21 +132,27 @@ def last_set(trial: AnyModel) -> Finding | None:
     raised = state.recording.raised if state else None
     if state is None or raised is None or not calls:
         return None
-    shown = calls_to_show(calls, trial)
-    steps: list[Step] = []
-    for call in (*shown, *calls):
+    steps: list[Step] = []  # those of the first excerpt come first, and then the more direct ones
+    for call in (*calls_to_show(calls, trial), *calls):
         trails = [trail for trail in _trails(call, calls, trial) if len(trail.steps) == 1]
         steps += [trail.steps[0] for trail in sorted(trails, key=lambda trail: trail.depth)]
-    steps[1:1] = _last_removal(calls[0], raised, state)
+    if removal := _last_removal(calls[0], raised, state):
+        steps.insert(1, removal)
 
     by_line: dict[Line, Step] = {}
-    for step in sorted(steps, key=_has_first_value):
-        if step.fact.stack and not (step.change and is_opaque(step.change.new) and step.change.new is not ABSENT):
-            by_line.setdefault(step.fact.stack[0], step)
-    steps = [step for step in by_line.values() if not _has_first_value(step)][:MAX_NOTES] or [*by_line.values()][:1]
-    if not steps:
+    for step in filter(_can_be_shown, steps):
+        by_line.setdefault(step.fact.stack[0], step)
+    later_values = [step for step in by_line.values() if not (step.change and is_constant(step.change))]
+    named = later_values[:MAX_NOTES] if later_values else list(by_line.values())[:1]  # first values say little
+    if not named:
         return None
-    return Finding(kind=LAST_SET, family=CONTEXT, notes=list(map(_note_on, steps)), facts=[step.fact for step in steps])
+    return Finding(kind=LAST_SET, family=CONTEXT, notes=list(map(_note_on, named)), facts=[step.fact for step in named])
+
+
+def _can_be_shown(step: Step) -> bool:
+    """Whether a step has a line, and a value with contents, unlike a lock."""
+    has_no_contents = step.change is not None and step.change.new is not ABSENT and is_opaque(step.change.new)
+    return bool(step.fact.stack) and not has_no_contents
 
 
 def _note_on(step: Step) -> str:
@@ -155,20 +161,16 @@ def _note_on(step: Step) -> str:
     return f"{_describe(step)}: `{code_at(step.fact.stack[0], MAX_CODE)}`"
 
 
-def _has_first_value(step: Step) -> bool:
-    return step.change is not None and is_constant(step.change)
-
-
-def _last_removal(call: FailingCall, raised: Raise, state: StateIndex[Any]) -> list[Step]:
+def _last_removal(call: FailingCall, raised: Raise, state: StateIndex[Any]) -> Step | None:
     """If a lookup in a field has failed, return the last change that has shortened the list or taken the key away."""
     if not isinstance(call.expression, ast.Subscript) or raised.owner is None:
-        return []
+        return None
     container = state.code.field_for(split_chain(call.expression.value)[1])
     key = Key(call.variables.get(name_of(call.expression.slice), ABSENT))
     for change in reversed(state.between(raised.owner, [container], 0.0, raised.origin.time)):
         if state.position[change] < raised.changes and _has_removed(change, key):
-            return [Step(state.fact(change), change.new, change)]
-    return []
+            return Step(state.fact(change), change.new, change)
+    return None
 
 
 def _has_removed(change: Change, key: Key) -> bool:

@@ -15,6 +15,7 @@ from labrpc.harness.stacks.source_files import name_of
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.handlers import decisions_in_handler
+from labwatch.findings.origins.assignments import assignments_to, latest_position
 from labwatch.findings.sources import building_of
 from labwatch.findings.state_index import StateIndex
 from labwatch.messages import decoded, sent_fields
@@ -156,11 +157,18 @@ class Follower:
                     at_line = trail.with_stack(line, *trail.origin.stack[1:])
                     yield from self.follow(value, replace(at_line, attributes=tuple(inner)))
                 return
-        assignments = assignments_before(trail.line, name, self._source)
+        assignments = assignments_to(name, trail.line, trail.origin.visit, self._source, self._state)
         for value, line in assignments:
-            yield from self.follow(value, trail.with_stack(line, *trail.origin.stack[1:]))
+            yield from self.follow(value, self._at_assignment(line, trail))
         if not assignments:
             yield from self._of_parameter(name, trail)
+
+    def _at_assignment(self, line: Line, trail: Trail) -> Trail:
+        """Move a trail to another line of its call. That line has read its fields before any later change."""
+        position = trail.position
+        if self._state and trail.owner and trail.origin.visit:
+            position = latest_position(line, trail.origin, position, trail.owner, self._state)
+        return replace(trail, origin=trail.origin._replace(stack=(line, *trail.origin.stack[1:])), position=position)
 
     def _of_parameter(self, name: str, trail: Trail) -> Iterator[Trail]:
         """Follow a parameter to the caller, or to the line that has started the thread."""
@@ -176,8 +184,15 @@ class Follower:
         for depth, caller in enumerate(callers):
             for call in calls_to(function.name, caller, self._source):
                 if argument := argument_for(name, parameters_of(function), call):
-                    yield from self.follow(argument, trail.with_stack(*callers[depth:]))
+                    yield from self.follow(argument, self._in_caller(callers[depth:], trail))
                 return
+
+    def _in_caller(self, stack: tuple[Line, ...], trail: Trail) -> Trail:
+        origin = trail.origin
+        visit = origin.visit if stack[0] == trail.line else ()  # as for the line that has started the thread
+        if self._state and not visit:
+            visit = self._state.recording.traces.visit_of_caller(trail.line, origin.visit, stack[0])
+        return replace(trail, origin=origin._replace(stack=stack, visit=visit))
 
     # --- fields ---
 

@@ -195,7 +195,8 @@ def check_rows(shown, marked, steps, moment, function):
             continue
         ran = lines_in_common_round(steps, moment, marked, node)
         has_run = node.number in ran or node in marked.around()
-        assert ("# not run" not in text) == has_run, "\n".join(function.lines)
+        assert ("# not " not in text) == has_run, "\n".join(function.lines)
+        assert "# not in this round" not in text or node.number in {line for line, _ in steps}
         if not has_run:
             skipped += 1
             all_lines = {line for line, _ in steps}
