@@ -85,6 +85,6 @@ def _decision_to_start(state: StateIndex[Any], owner: Owner, start: Origin) -> B
     Screen: raft-lead.
     """
     for decision in state.guards_passed(owner, start, state.position_at(start.time)):
-        if not state.is_exit_not_taken(decision) and not state.only_skips_itself(decision):
+        if not state.is_exit_not_taken(decision):
             return decision
     return None

@@ -113,7 +113,7 @@ def most_telling_line(finding: Finding, trial: AnyModel) -> Line | None:
 def functions_of(finding: Finding, trial: AnyModel) -> list[Line]:
     """Return a line in each function to look at: the finding's own places, or else those that its events lead to."""
     if not finding.places:
-        lines = [*_builders_of_request(finding, trial), *_handlers_in(finding, trial), *_last_writers(finding, trial)]
+        lines = [*_handlers_in(finding, trial), *_last_writers(finding, trial)]
         return _in_functions_that_ran(lines, trial)
     if finding.family is Family.STAGE:  # the mistake may be that the stage's code has never run
         return distinct(finding.places)
@@ -141,7 +141,6 @@ def _lines_with_evidence(
 ) -> Iterator[Line]:
     """Yield a finding's own lines, those that have decided or made a value, and those that have left one stuck."""
     yield from filter(None, (finding.blamed, finding.quoted, *finding.lines))
-    yield from _builders_of_request(finding, trial)
     conditions = [fact for fact in facts if fact.has_code and not fact.is_routine]
     deciding_functions = {fact.stack[0].function for fact in conditions if not trial.code.is_loop(fact.stack[0])}
     has_only_messages = finding.family is Family.WRONG_STEP and finding.blamed is None  # so each change may be the step
@@ -199,24 +198,12 @@ def _in_functions_that_ran(lines: Iterable[Line | None], trial: AnyModel) -> lis
     return [line for line in distinct(lines) if source.function_has_run(line) or not source.functions_at(line)]
 
 
-def _builders_of_request(finding: Finding, trial: AnyModel) -> list[Line]:
-    """If a line has computed a finding's wrong request, return that line and the functions that it has called.
-
-    Screen: source-of-a-message.
-    """
-    if not finding.events or not isinstance(finding.events[-1], j.Sent):
-        return []
-    first_fact = next(locate(finding, trial), None)
-    if first_fact is None or not first_fact.is_source:
-        return []
-    line = first_fact.stack[0]
-    return [line, *trial.code.computing(line)]
-
-
 def _handlers_in(finding: Finding, trial: AnyModel) -> Iterator[Line | None]:
     """Yield the handlers that begin or end in a finding's events, the last one first. This needs no recording."""
+    are_replies = all(isinstance(event, j.Delivered) for event in finding.events)  # that contradict each other
     for event in reversed(finding.events):
-        call = trial.calls.get(event.call) if isinstance(event, j.Began | j.Ended) else None
+        is_of_handler = isinstance(event, j.Began | j.Ended) or are_replies
+        call = trial.calls.get(event.call) if is_of_handler and isinstance(event, j.OfCall) else None
         if call:
             yield trial.source.head(call.sent.method_name)
 

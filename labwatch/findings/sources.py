@@ -1,4 +1,4 @@
-"""Follow a wrong value one step back: to the line that built a message, or to the line that removed an item."""
+"""Follow a wrong value one step back, to the line that built a message."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from typing import Any
 
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
-from labwatch.findings.state_index import StateIndex, concerns
-from labwatch.state.recording import Branch, Change, Origin, Owner, RecordedObject
-from labwatch.state.values import ABSENT, Key, Object, Value
-from labwatch.trial_model import Call, quote_sent, request_fields
+from labwatch.findings.state_index import StateIndex
+from labwatch.state.recording import Origin, Owner, RecordedObject
+from labwatch.state.values import Object, Value
+from labwatch.trial_model import quote_sent, request_fields
 
 
 def request_built(state: StateIndex[Any], sent: j.Sent) -> Iterator[Fact]:
@@ -68,22 +68,3 @@ def _last_built(
 def _numbers_in(message: Object) -> dict[str, int]:
     """Return the integer fields of a message, without zeros. A solution may fill those in later."""
     return {name: value for name, value in message.fields.items() if type(value) is int and value != 0}
-
-
-def removals_behind(state: StateIndex[Any], decision: Branch, call: Call) -> list[Change]:
-    """Return the change, if there is one, that removed the item which a handler's condition has looked for.
-
-    The request names this item: its fields have each part of the item's key. Screen: source-of-a-missing-shard.
-    """
-    values_in_request = list(request_fields(call.sent).values())
-    containers = state.code.variables_read(decision.line)
-    for change in reversed(state.recording.changes[: decision.changes]):
-        key = change.path[-1]
-        if change.owner.identity != decision.owner.identity:
-            continue
-        if not isinstance(key, Key) or not concerns(change, *containers):
-            continue
-        parts_of_key = key.value if isinstance(key.value, tuple) else (key.value,)
-        if all(part in values_in_request for part in parts_of_key):  # this is the item's last change
-            return [change] if change.new is ABSENT else []
-    return []

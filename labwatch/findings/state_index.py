@@ -25,7 +25,6 @@ MAX_TRANSITION_TIME = 0.005  # s between two changes of a Transition without a l
 MAX_VALUES = 4  # operands and fields that are shown with a decision
 MAX_WRITERS = 3  # lines that are listed for a field which has never changed
 MAX_VALUE = 40  # characters
-SKIPS_ITSELF = re.compile(r"\w+ [!=]= _?me")
 CONSTANT = re.compile(r"[A-Z]\w+(\.\w+)?")  # such as LEADER or Role.Leader
 
 
@@ -261,17 +260,7 @@ class StateIndex[CallType: Call]:
 
     def decision_before(self, owner: Owner, origin: Origin, position: int) -> Branch | None:
         """Return the last decision that let a thread get to its line, or to one of the callers."""
-        for decision in self.guards_passed(owner, origin, position):
-            if not self.only_skips_itself(decision):
-                return decision
-        return None
-
-    def only_skips_itself(self, decision: Branch) -> bool:
-        """Whether a decision is the `peer != me` of a loop over the peers, which explains nothing.
-
-        Screen: loop-skips-itself.
-        """
-        return SKIPS_ITSELF.fullmatch(self.code.condition(decision.line)) is not None
+        return next(iter(self.guards_passed(owner, origin, position)), None)
 
     def guards_passed(self, owner: Owner, origin: Origin, position: int) -> list[Branch]:
         """Return the decisions that have just let a thread get to its line or its callers, the last one first."""

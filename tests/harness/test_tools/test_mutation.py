@@ -249,9 +249,17 @@ def test_summary_of_causes_counts_each_failure_once(measurement: Measurement) ->
     assert nearness.endswith(" 3 neither")
 
 
-def test_cause_in_a_hunt_points_to_the_changed_function() -> None:
-    mutant = find_mutant("raft", "becomeLeaderIfElected | if self.votes", "always")
-    finding = steps.run_hunt(subject("raft"), mutant, [], 1, Amount(scenarios=1))
+@pytest.mark.parametrize(
+    ("place", "kind"),
+    [
+        ("becomeLeaderIfElected | if self.votes", "always"),
+        ("InstallSnapshot | self.persist(args.Data)", "early"),
+        ("RequestVote | self.votedFor = ", "delete"),
+    ],
+)
+def test_cause_in_a_hunt_points_to_the_changed_function(place: str, kind: str) -> None:
+    mutant = find_mutant("raft", place, kind)
+    finding = steps.run_hunt(subject("raft"), mutant, [], 1, Amount(scenarios=400))
     assert (finding.step, finding.is_failure) == ("hunt", True)
     assert explanations.aim(finding.causes, mutant) == "changed function"
 
@@ -295,40 +303,40 @@ def test_sample_of_changes_is_caught_or_listed(tmp_path: Path, solution: str, te
 
 STILL_LEADING = "self.stillLeading(reply.Term, args.Term)"
 NEEDED = [
-    ("askForVote | if reply.VoteGranted", "without self.currentTerm == args.Term"),
-    ("RequestVote | self.persist()", "delete"),
-    ("startElection | self.persist()", "delete"),
-    ("RequestVote | self.resetElectionTimer()", "delete"),
-    ("InstallSnapshot | self.stepDown()", "early"),
-    ("AppendEntries | self.resetElectionTimer()", "early"),
-    ("InstallSnapshot | self.resetElectionTimer()", "early"),
-    ("InstallSnapshot | self.persist(args.Data)", "early"),
-    ("RequestVote | self.resetElectionTimer()", "early"),
-    ("askForVote | self.followNewerTerm", "delete"),
-    ("InstallSnapshot | if index <= self.commitIndex", "never"),
-    ("snapshotSender.send | if not (arrived", "without arrived"),
-    ("InstallSnapshot | if index > self.lastIndex()", "always"),
-    ("backUp | while", "without index > self.lastIncludedIndex"),
-    ("backUp | if index", "without index > self.lastIncludedIndex"),
-    ("InstallSnapshot | self.commitIndex = index", "delete"),
-    ("Snapshot | self.persist(snapshot)", "early"),
-    ("AppendEntries | if min(", "without args.LeaderCommit"),
-    ("InstallSnapshot | self.applying.notify()", "delete"),
-    ("snapshotSender.send | if not", f"without {STILL_LEADING}"),
-    ("InstallSnapshot | if index > self.lastIndex()", "never"),
-    ("Start | self.advanceCommitIndex()", "early"),
-    ("backUp | if index > ", "always"),
-    ("AppendEntries | self.commitIndex = ", "without args.LeaderCommit"),
-    ("entriesSender.send | if not", f"without {STILL_LEADING}"),
-    ("becomeLeaderIfElected | self.matchIndex = ", "delete"),
+    ("askForVote | if reply.VoteGranted", "without self.currentTerm == args.Term", "both said that they lead"),
+    ("RequestVote | self.persist()", "delete", "both said that they lead"),
+    ("startElection | self.persist()", "delete", "both said that they lead"),
+    ("RequestVote | self.resetElectionTimer()", "delete", "needless election"),
+    ("InstallSnapshot | self.stepDown()", "early", "needless election"),
+    ("AppendEntries | self.resetElectionTimer()", "early", "postponed election"),
+    ("InstallSnapshot | self.resetElectionTimer()", "early", "postponed election"),
+    ("InstallSnapshot | self.persist(args.Data)", "early", "apply out of order"),
+    ("RequestVote | self.resetElectionTimer()", "early", "held back by refused votes"),
+    ("askForVote | self.followNewerTerm", "delete", "ignores a newer term"),
+    ("InstallSnapshot | if index <= self.commitIndex", "never", "older than the server's state"),
+    ("snapshotSender.send | if not (arrived", "without arrived", "does not apply a committed entry"),
+    ("InstallSnapshot | if index > self.lastIndex()", "always", "apply error: commit index"),
+    ("backUp | while", "without index > self.lastIncludedIndex", "IndexError"),
+    ("backUp | if index", "without index > self.lastIncludedIndex", "IndexError"),
+    ("InstallSnapshot | self.commitIndex = index", "delete", "IndexError"),
+    ("Snapshot | self.persist(snapshot)", "early", "snapshot doesn't match"),
+    ("AppendEntries | if min(", "without args.LeaderCommit", "does not apply a committed entry"),
+    ("InstallSnapshot | self.applying.notify()", "delete", "does not apply a committed entry"),
+    ("snapshotSender.send | if not", f"without {STILL_LEADING}", "does not apply a committed entry"),
+    ("InstallSnapshot | if index > self.lastIndex()", "never", "with LastLogTerm"),
+    ("Start | self.advanceCommitIndex()", "early", "IndexError"),
+    ("backUp | if index > ", "always", "does not apply a committed entry"),
+    ("AppendEntries | self.commitIndex = ", "without args.LeaderCommit", "had reached only 2 of"),
+    ("entriesSender.send | if not", f"without {STILL_LEADING}", "had been answered with term"),
+    ("becomeLeaderIfElected | self.matchIndex = ", "delete", "apply error: commit index"),
 ]
 
 
-@pytest.mark.parametrize(("place", "kind"), NEEDED)
-def test_hunt_finds_a_mistake(place: str, kind: str) -> None:
+@pytest.mark.parametrize(("place", "kind", "words"), NEEDED)
+def test_hunt_finds_a_mistake(place: str, kind: str, words: str) -> None:
     mutant = find_mutant("raft", place, kind)
     with subject("raft").copy({mutant.file: mutant.change.source}) as copy:
-        assert hunt([f"--raft={copy.raft.place}", "-m2D", "--hunt=300x", "--seed=1"]).finding
+        assert words in hunt([f"--raft={copy.raft.place}", "-m2D", "--hunt=300x", "--seed=1"]).finding
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])

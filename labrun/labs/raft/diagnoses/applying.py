@@ -21,6 +21,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import WRONG_STEP, Finding, Subquestion, asking, detects, diagnosis
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import concerns
+from labwatch.source import Line
 
 
 @diagnosis("different commands", WRONG_STEP)
@@ -291,13 +292,24 @@ def _describe_gap(trial: RaftModel, put: j.Applied, previous_index: int, snapsho
         )
     if snapshot_ends:
         ends = f" up to index {joined(snapshot_ends, 'or')}" if len(snapshot_ends) <= 3 else ""
+        saving = _last_saver(trial, put)
         return Finding(
             f"{observation} first, and had restarted with a snapshot{ends}",
             "are the log and its snapshot saved together, and does Make continue after the snapshot?",
-            places=[trial.source.head("Snapshot"), *trial.places.readers("ReadRaftState")],
-            lines=[trial.source.head("Snapshot")],
+            places=[saving, *trial.places.readers("ReadRaftState")],
+            lines=[saving],
         )
     return Finding(f"{observation} first, and it must be 1", places=puts)
+
+
+def _last_saver(trial: RaftModel, put: j.Applied) -> Line | None:
+    """Return the function that has saved the snapshot from which a server has restarted."""
+    saves = [saved for saved in trial.servers[put.server].saves if saved.incarnation < put.incarnation]
+    first = next((saved for saved in saves if saved.snapshot == saves[-1].snapshot), None)
+    for call, began in trial.received("install"):
+        if first and began.server == put.server and call.ended and began.number < first.number < call.ended.number:
+            return trial.places.handler("install")
+    return trial.source.head("Snapshot")
 
 
 def _with_putting_threads(gap: Finding, trial: RaftModel) -> Finding:

@@ -155,7 +155,7 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
                 f"server {said.server} began to lead term {said.term} at {time_of(began)}, and said at {time_of(said)} "
                 "that it does not lead that term",
                 places=[trial.source.head("GetState"), trial.places.call_site("append"), *trial.places.term_adopters()],
-                facts=recorded(phase, StageFacts.answer, said),
+                facts=list(trial.action(said)),
                 servers=[said.server],
                 times=[began.time, said.time],
             )

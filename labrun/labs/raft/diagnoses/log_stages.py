@@ -30,7 +30,7 @@ def accepts_commands(phase: LastPhase) -> Iterator[Finding]:
             f"{leader} leads term {phase.term}, but its Start returned {took.index, took.term, took.leads}",
             "does Start append the command to a leader's log, and return its index, the term and True?",
             places=[trial.source.head("Start")],
-            facts=recorded(phase, StageFacts.answer, took),
+            facts=list(trial.action(took)),
             servers=[took.server],
         )
 

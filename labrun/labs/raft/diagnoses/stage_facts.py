@@ -9,13 +9,13 @@ from itertools import islice
 from typing import Concatenate
 
 from labrun.labs.raft.apply_channel import puts_in
-from labrun.labs.raft.diagnoses.last_phase import LAST_PHASE, LastPhase
+from labrun.labs.raft.diagnoses.last_phase import LastPhase
 from labrun.labs.raft.model.cluster import REACTION_TIME, RaftCall
 from labrun.labs.raft.variables import Name, Variables
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.handlers import decision_to_refuse
-from labwatch.findings.obstacles import why_not_reached, why_unchanged, why_waiting
+from labwatch.findings.obstacles import why_not_reached, why_unchanged
 from labwatch.findings.origins.trail import message_behind
 from labwatch.findings.sources import message_built, request_built
 from labwatch.findings.state_index import StateIndex, is_constant
@@ -48,11 +48,10 @@ class StageFacts:
         self._handlers = set(map(phase.trial.places.method, ("vote", "append", "install")))  # they act as a follower
 
     def no_candidate(self, owners: list[Owner]) -> Iterator[Fact]:
-        """Yield what keeps the last active server from an election. Screen: raft-spawn."""
+        """Yield what keeps the last active server from an election. Screen: two-clocks."""
         owner = max(owners, key=self._last_activity)
         call_sites = self._trial.places.call_sites("vote")
-        obstacle = list(islice(why_not_reached(self._state, owner, call_sites, self._since), 2))
-        yield from obstacle or why_waiting(self._state, owner, call_sites)
+        yield from islice(why_not_reached(self._state, owner, call_sites, self._since), 2)
         # A server also changes its term when it adopts a newer one, which has nothing to do with a missing election
         adopters = self._handlers | {line.function for line in self._trial.places.term_adopters()}
         yield from self._stuck(owner, "term", "timer", "role", without=adopters)
@@ -73,35 +72,10 @@ class StageFacts:
             if type(vote.new) is int and vote.new >= 0 and vote.time < term.time - INSTANT:
                 yield replace(self._state.fact(term), is_source=True)  # the new term has kept the old vote
 
-    def role(self, owner: Owner, until: float = math.inf) -> Iterator[Fact]:
-        """Yield a server's last change of its role, with its reason. Screen: slip-without-effect."""
-        for change in self._state.last_changes(owner, [self._variables["role"]], until):
-            yield from self._state.with_reason(change, until)
-
-    def answer(self, event: j.Said | j.Took) -> Iterator[Fact]:
-        """Yield an answer of GetState or Start, and the change of the role before it. Screen: slip-without-effect."""
-        yield from self._trial.action(event)
-        yield from self.role(self._state.owner_of(event), event.time)
-
     def last_command(self, leader: Owner) -> Iterator[Fact]:
         """Yield the last change of the leader's log, if Start has accepted a command."""
         if self._trial.accepted:
             yield from self._last(leader, "log")
-
-    def not_trimmed(self, saved: j.Saved) -> Iterator[Fact]:
-        """Yield what keeps a service from calling Snapshot, or what its last call did. Screen: log-not-trimmed."""
-        state = self._state
-        owner = state.owner_of(saved)
-        snapshots = [event for event in self._trial.servers[saved.server].made_snapshots if event.time <= state.end]
-        since = max(snapshots[-1].time if snapshots else 0.0, state.end - LAST_PHASE)
-        yield from why_not_reached(state, owner._replace(part="service"), state.source.uses("Snapshot"), since)
-
-        for decision in reversed(state.decisions[owner]):
-            if decision.line.function == "Snapshot" and decision.time <= state.end:
-                context = f"was given a snapshot up to index {snapshots[-1].index}; " if snapshots else ""
-                yield state.decided(decision, context)
-                break
-        yield from state.facts(state.last_changes(owner, [self._variables["log"]]))
 
     def winner_does_not_lead(self, requests: list[RaftCall]) -> Iterator[Fact]:
         """Show how a candidate handled the votes of a majority. Screen: raft-observe-2."""
@@ -222,8 +196,7 @@ class StageFacts:
         last_commits = state.last_changes(owner, [self._variables["commit"]])
         since = last_commits[0].time if last_commits else self._since
         puts = self._trial.places.puts() or state.source.uses("put")
-        obstacle = list(why_not_reached(state, owner, puts, since))
-        yield from obstacle or why_waiting(state, owner, puts)
+        yield from why_not_reached(state, owner, puts, since)
 
     def _last_put(self, owner: Owner) -> Iterator[Fact]:
         """Yield a server's last message on applyCh, and the line that built it. Screen: raft-next_message."""

@@ -52,7 +52,7 @@ def stalled_stage(trial: RaftModel) -> Iterator[Finding]:
     if found := first_missing(UNWRITTEN, phase):
         yield replace(found, explains=(HINT,))
     elif leader and not phase.has_majority and not phase.newest:  # a minority's leader, which has been silent
-        yield Finding(facts=recorded(phase, StageFacts.role, leader))
+        yield Finding()
     elif found := first_missing([*STAGES, log_stages.has_entry_of_its_term, election_stages.keeps_its_command], phase):
         is_cause = found.observation and has_stalled(trial) and phase.has_majority  # and not after a wrong result
         yield replace(found, explains=(HINT,)) if is_cause else replace(found, observation="")
@@ -92,7 +92,6 @@ def untrimmed_log(trial: RaftModel) -> Iterator[Finding]:
     if trial.evidence.failure != "log too large" or not saves:
         return
     saved = max(saves, key=lambda saved: saved.state)
-    facts = recorded(LastPhase(trial), StageFacts.not_trimmed, saved)
     for made in trial.servers[saved.server].made_snapshots[-1:]:
         yield Finding(
             f"the service of server {saved.server} called Snapshot with index {made.index} at {time_of(made)}, and the "
@@ -101,8 +100,7 @@ def untrimmed_log(trial: RaftModel) -> Iterator[Finding]:
             + "does Snapshot discard the log up to its index, and save?",
             places=[trial.source.head("Snapshot")],
             lines=[trial.source.head("Snapshot")],
-            facts=facts,
             servers=[saved.server],
             times=[made.time],
         )
-    yield Finding(facts=facts)
+    yield Finding()

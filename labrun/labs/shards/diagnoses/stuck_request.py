@@ -12,7 +12,7 @@ from labrun.labs.shards.diagnoses.shard_way import ShardWay
 from labrun.labs.shards.diagnoses.sharded_model import LATELY, GroupModel, ShardedModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
-from labwatch.findings.sources import removals_behind, request_built
+from labwatch.findings.sources import request_built
 from labwatch.trial_model import Call, quote_request, quote_sent
 from labwatch.views.narrator import fields_of_reply
 
@@ -136,11 +136,9 @@ class StuckRequest:
         return is_long and leader is not None and all(call.sent.to != leader for call in self._attempts)
 
     def decision_of_handler(self) -> list[Fact]:
-        """Describe the handler's last decision, and the removal of an item that it has looked for."""
+        """Describe the handler's last decision."""
         state = self._trial.state
         decisions = Handler(self._receiver.service, self.call).decisions()
         if state is None or not decisions:
             return []
-        decided = state.decided(decisions[-1], f"got {quote_request(self.call)}; ")
-        removals = state.facts(removals_behind(state, decisions[-1], self.call))
-        return [decided, *(replace(removal, is_source=True) for removal in removals)]
+        return [state.decided(decisions[-1], f"got {quote_request(self.call)}; ")]
