@@ -18,7 +18,7 @@ from labrpc.harness.wording import one_line
 from labrun.explain.sanitizing import sanitize_facts
 from labrun.report.stored_finding import Excerpt, Mark, Note, Statement
 from labwatch.findings.control_flow import ControlFlow, flow_in_recording, flow_in_visit, flow_up_to
-from labwatch.source.outline import Outline, Row, outline_around
+from labwatch.source.outline import FunctionOutline, OutlineRow, outline_around
 
 if TYPE_CHECKING:
     from labwatch import Journal
@@ -45,7 +45,7 @@ def make_excerpts(
     highlights: Sequence[Highlight], source: Source, journal: Journal, recording: Recording | None = None
 ) -> tuple[Excerpt, ...]:
     """Return an excerpt for each function with highlights, unless its file cannot be read any more."""
-    outlines: dict[ast.stmt, Outline] = {}
+    outlines: dict[ast.stmt, FunctionOutline] = {}
     by_scope: dict[ast.stmt, list[Highlight]] = defaultdict(list)
     for highlight in highlights:
         if source.has_file(highlight.line.file) and (outline := outline_around(highlight.line)):
@@ -59,7 +59,7 @@ def make_excerpts(
 
 
 def _flow_of(
-    outline: Outline, highlights: Sequence[Highlight], source: Source, recording: Recording | None
+    outline: FunctionOutline, highlights: Sequence[Highlight], source: Source, recording: Recording | None
 ) -> ControlFlow | None:
     """Return what has run in the visit that an excerpt shows, or if it shows none, what has ever run.
 
@@ -79,7 +79,7 @@ def _flow_of(
 
 
 def _make_excerpt(
-    outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
+    outline: FunctionOutline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
 ) -> Excerpt:
     """`highlights` has the most telling one first."""
     main = highlights[0].line
@@ -100,7 +100,7 @@ def _make_excerpt(
 
 
 def _statements(
-    outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
+    outline: FunctionOutline, highlights: Sequence[Highlight], flow: ControlFlow | None, journal: Journal
 ) -> Iterator[Statement]:
     """Yield the rows with highlights, those around them, and those that any of these need."""
     by_row = _highlights_by_row(outline, highlights, flow)
@@ -131,10 +131,10 @@ def _statements(
 
 
 def _highlights_by_row(
-    outline: Outline, highlights: Sequence[Highlight], flow: ControlFlow | None
-) -> dict[Row, list[Highlight]]:
+    outline: FunctionOutline, highlights: Sequence[Highlight], flow: ControlFlow | None
+) -> dict[OutlineRow, list[Highlight]]:
     """The first highlight's row comes first. An assignment that has not run has given no value, and is left out."""
-    by_row: dict[Row, list[Highlight]] = defaultdict(list)
+    by_row: dict[OutlineRow, list[Highlight]] = defaultdict(list)
     for highlight in highlights:
         row = outline.row_at(highlight.line.number)
         is_input = bool(by_row) and highlight.role in ("input", "value") and not (highlight.fact or highlight.note)
@@ -143,7 +143,7 @@ def _highlights_by_row(
     return by_row
 
 
-def _code_of(row: Row, highlights: Sequence[Highlight], outline: Outline) -> tuple[str, ...]:
+def _code_of(row: OutlineRow, highlights: Sequence[Highlight], outline: FunctionOutline) -> tuple[str, ...]:
     """Return the first lines of a row, at least up to its highlights. Dots stand for the rest."""
     length = max([MAX_LINES, *(_offset(highlight.line, row.lines) + 1 for highlight in highlights)])
     lines = [one_line(outline.code[number - 1].expandtabs(4), MAX_CODE) for number in row.lines[:length]]
@@ -152,14 +152,16 @@ def _code_of(row: Row, highlights: Sequence[Highlight], outline: Outline) -> tup
     return tuple(lines)
 
 
-def _mark_of(row: Row, flow: ControlFlow) -> Mark:
+def _mark_of(row: OutlineRow, flow: ControlFlow) -> Mark:
     is_only_keyword = row.kind in ("else", "except", "finally") and not row.has_inline_body  # its block has the marks
     if flow.ran(row) is False and not is_only_keyword:
         return "not in this round" if flow.ran_in_other_round(row) else "not run"
     return "body not run" if row.has_inline_body and flow.entered(row) is False else ""
 
 
-def _ranks(outline: Outline, by_row: Mapping[Row, Sequence[Highlight]], flow: ControlFlow | None) -> dict[Row, int]:
+def _ranks(
+    outline: FunctionOutline, by_row: Mapping[OutlineRow, Sequence[Highlight]], flow: ControlFlow | None
+) -> dict[OutlineRow, int]:
     """Rank the rows with highlights, and those around them. A row's rank grows with its distance from a highlight."""
     placed = [(outline.rows.index(row), highlight) for row, highlights in by_row.items() for highlight in highlights]
     positions = [position for position, _ in placed]
@@ -183,7 +185,7 @@ def _ranks(outline: Outline, by_row: Mapping[Row, Sequence[Highlight]], flow: Co
     return ranks
 
 
-def _says_nothing(row: Row, flow: ControlFlow, *, follows_stop: bool) -> bool:
+def _says_nothing(row: OutlineRow, flow: ControlFlow, *, follows_stop: bool) -> bool:
     """Whether a row may or may not have run, or lies beyond the line at which its thread has stopped."""
     ran = flow.ran(row)
     return ran is None or (not ran and (follows_stop or flow.is_beyond_end(row)))
@@ -196,7 +198,7 @@ def _visit_of(main: Highlight, main_fact: Fact | None) -> Visit:
     return main_fact.visit[:1] if main_fact else ()
 
 
-def _below_head(highlight: Highlight, outline: Outline) -> Highlight:
+def _below_head(highlight: Highlight, outline: FunctionOutline) -> Highlight:
     """Move a highlight from a `def` to the function's first statement that does something."""
     if outline.row_at(highlight.line.number).kind != "def" or highlight.note or highlight.fact:
         return highlight

@@ -63,8 +63,8 @@ def _with_calls(found: Finding, calls: Sequence[FailingCall], error: str, trial:
         verb = "raised the exception" if call is innermost else "led to the exception"
         values = _describe_values(call, trial, is_innermost=call is innermost)
         text, note = (f"{verb}, with {values}", f"{verb}: {values}") if values else (verb, verb)
-        owner = raised.instance
-        facts.append(Fact(raised.origin.time, owner, text, call.stack, callers=0, notes=(note,), visit=call.visit))
+        fact = Fact(raised.origin.time, raised.instance, text, call.stack, notes=(note,), visit=call.visit)
+        facts.append(replace(fact, callers=MAX_LINES - 1 if call is innermost else 0))
     return replace(found, facts=[*facts, *_earlier_steps(state, raised, error)])
 
 

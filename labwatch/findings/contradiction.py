@@ -7,6 +7,7 @@ the first few.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from typing import Any, NamedTuple
 
@@ -14,16 +15,18 @@ from labwatch import journal as j
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
-from labwatch.findings.handlers import changes_in_handler, decisions_in_handler
+from labwatch.findings.handlers import changes_in_handler, decisions_in_handler, guards_of_acceptance
 from labwatch.findings.obstacles import why_unchanged
 from labwatch.findings.origins.trail import message_behind
 from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import StateIndex, concerns, is_constant
 from labwatch.source import Line
 from labwatch.source.code import Variable
-from labwatch.state.recording import Owner
+from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Object
 from labwatch.trial_model import Call, quote_request, request_fields
+
+MAX_LIKELY_FIELDS = 2
 
 
 class Action(NamedTuple):
@@ -50,20 +53,35 @@ def actions_in(finding: Finding, state: StateIndex[Any]) -> list[Action]:
 
 
 class ConflictingActions:
-    """Two actions that do not fit together, and the fields on which they depend."""
+    """Two actions that do not fit together, the actions between them, and the fields on which they depend."""
 
     def __init__(self, finding: Finding, actions: Sequence[Action], trial: AnyModel, state: StateIndex[Any]) -> None:
         self.trial = trial
         self.state = state
         self.first = actions[0]
+        self.between = actions[1:-1]
         self.last = actions[-1]  # the same as `first`, if one action is wrong by itself
-        self.fields = [field for field in map(trial.field, finding.variables) if field]
+        known_fields = [field for field in map(trial.field, finding.variables) if field]
+        self.fields = known_fields or _fields_changed_by_handlers(actions, state)
         self.main_field = self.fields[0] if self.fields else ()
         self.last_changes = state.last_changes(self.last.owner, self.fields, self.last.time)  # before the last action
 
     def facts(self) -> Iterator[Fact]:
         for source in SOURCES:
             yield from source(self)
+
+
+def _fields_changed_by_handlers(actions: Sequence[Action], state: StateIndex[Any]) -> list[Variable]:
+    """Guess the fields of a finding that names none: the last ones that its handlers have changed, except timers.
+
+    Screen: raft-install-2.
+    """
+    changes: list[Change] = []
+    for action in actions:
+        if action.handled:
+            changes += changes_in_handler(state, action.handled)
+    fields = dict.fromkeys(change.variable for change in reversed(changes) if type(change.new) is not float)
+    return list(fields)[:MAX_LIKELY_FIELDS]
 
 
 # --- the sources of facts ---
@@ -127,6 +145,17 @@ def line_of_the_last_action(wrong: ConflictingActions) -> Iterator[Fact]:
     return wrong.trial.action(wrong.last.event)
 
 
+def checks_of_the_handlers_between(wrong: ConflictingActions) -> Iterator[Fact]:
+    """Yield the check of each handler between the two actions, because it may have accepted a wrong request.
+
+    Screen: raft-take_entries-3.
+    """
+    for action in wrong.between:
+        if action.handled:
+            for check in _check_in_handler(wrong.state, action.handled, wrong.main_field):
+                yield replace(check, is_routine=False)
+
+
 def last_changes_of_the_fields(wrong: ConflictingActions) -> Iterator[Fact]:
     """Yield the changes that gave the fields their values in the last action."""
     for change in wrong.last_changes:
@@ -159,11 +188,12 @@ def sender_of_the_last_value(wrong: ConflictingActions) -> Iterator[Fact]:
 
 
 def _check_in_handler(state: StateIndex[Any], call: Call, field: Variable) -> Iterator[Fact]:
-    """Yield a handler's first true condition on a field, or else its last condition on that field."""
+    """Yield a handler's first true condition on a field, or else its last condition on the field or on acceptance."""
+    guards = guards_of_acceptance(state, call)
     check = None
     for decision in decisions_in_handler(state, call):
         reads_field = any(read[:1] == field[:1] for read in state.code.variables_read(decision.line))
-        if reads_field:
+        if reads_field or decision.line.location in guards:
             check = decision
         if reads_field and decision.outcome:
             break  # the handler has taken a branch because of the field
@@ -176,6 +206,7 @@ SOURCES: tuple[Callable[[ConflictingActions], Iterator[Fact]], ...] = (
     line_that_built_the_request,
     line_of_the_last_save,
     line_of_the_last_action,
+    checks_of_the_handlers_between,
     last_changes_of_the_fields,
     reason_for_the_last_change,
     check_of_the_first_handler,

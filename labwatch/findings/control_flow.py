@@ -13,7 +13,7 @@ import ast
 from collections.abc import Container, Iterable, Mapping, Sequence
 
 from labwatch.source import Line, Source
-from labwatch.source.outline import Outline, Row
+from labwatch.source.outline import FunctionOutline, OutlineRow
 from labwatch.state.recording import Recording
 from labwatch.state.traces import slots_of, statements_in
 from labwatch.state.visits import Visit
@@ -24,12 +24,14 @@ EXITS = (ast.Return, ast.Raise, ast.Break, ast.Continue)
 class ControlFlow:
     """`known` says for some statements of an outline whether they have run. `in_call` have run in any round."""
 
-    def __init__(self, outline: Outline, known: Mapping[ast.stmt, bool], in_call: Container[ast.stmt] = ()) -> None:
+    def __init__(
+        self, outline: FunctionOutline, known: Mapping[ast.stmt, bool], in_call: Container[ast.stmt] = ()
+    ) -> None:
         self._in_call = in_call
         self._rows = outline.rows
         self._known = known
 
-    def ran(self, row: Row) -> bool | None:
+    def ran(self, row: OutlineRow) -> bool | None:
         """Whether a statement has begun, a `case` was tested, or the block of another clause has begun."""
         if row.kind == "def":
             return True
@@ -42,15 +44,15 @@ class ControlFlow:
             return False if any(earlier) else self.ran(row.parent)
         return self.entered(row)
 
-    def ran_in_other_round(self, row: Row) -> bool:
+    def ran_in_other_round(self, row: OutlineRow) -> bool:
         """Whether a statement that this round of a loop has not run has run in the same call."""
         return self.ran(row) is False and row.statement is not None and row.statement in self._in_call
 
-    def entered(self, clause: Row) -> bool | None:
+    def entered(self, clause: OutlineRow) -> bool | None:
         """Whether the block of a clause has begun."""
         return self._known.get(clause.body[0]) if clause.body else self.ran(clause)
 
-    def deciding(self, row: Row) -> list[Row]:
+    def deciding(self, row: OutlineRow) -> list[OutlineRow]:
         """Return the condition of a row's block, and the rows that have kept the thread from it."""
         rows = _conditions_of(row)
         if self.ran(row) is False:
@@ -58,7 +60,7 @@ class ControlFlow:
             rows += [obstacle, *(_rest_of_clause(obstacle) if obstacle.block else _conditions_of(obstacle))]
         return [each for each in dict.fromkeys(rows) if each is not row]
 
-    def is_beyond_end(self, row: Row) -> bool:
+    def is_beyond_end(self, row: OutlineRow) -> bool:
         """Whether no decision has skipped a row: its thread has got an exception before it, or still waits there."""
         if self.ran(row) is not False:
             return False
@@ -68,7 +70,7 @@ class ControlFlow:
         )
         return not is_clause_of_row and not self._has_exited(obstacle, (ast.Return, ast.Break, ast.Continue))
 
-    def _obstacle_of(self, skipped: Row) -> Row:
+    def _obstacle_of(self, skipped: OutlineRow) -> OutlineRow:
         """Return the clause that has decided against a row, or the statement that has left its block before it."""
         earlier = list(skipped.earlier_clauses())
         for clause in earlier:
@@ -85,12 +87,12 @@ class ControlFlow:
         returns = [row for row in before if self._has_exited(row, (ast.Return,))]
         return (returns or before or [parent])[-1]
 
-    def _has_exited(self, row: Row, exits: tuple[type[ast.stmt], ...]) -> bool:
+    def _has_exited(self, row: OutlineRow, exits: tuple[type[ast.stmt], ...]) -> bool:
         statement = row.body[-1] if row.has_inline_body else row.statement
         return isinstance(statement, exits) and bool(self._known.get(statement))
 
 
-def _conditions_of(row: Row) -> list[Row]:
+def _conditions_of(row: OutlineRow) -> list[OutlineRow]:
     """Return the innermost clause around a row that depends on a condition."""
     if rest := _rest_of_clause(row):
         return rest
@@ -101,7 +103,7 @@ def _conditions_of(row: Row) -> list[Row]:
     return []
 
 
-def _rest_of_clause(clause: Row) -> list[Row]:
+def _rest_of_clause(clause: OutlineRow) -> list[OutlineRow]:
     """An `else` means nothing without the condition before it, and a `case` nothing without its subject."""
     other = {"else": clause.earlier, "case": clause.parent}.get(clause.kind)
     return [other] if other else []
@@ -110,7 +112,7 @@ def _rest_of_clause(clause: Row) -> list[Row]:
 # --- the three sources of knowledge ---
 
 
-def flow_in_visit(outline: Outline, line: Line, visit: Visit, recording: Recording) -> ControlFlow | None:
+def flow_in_visit(outline: FunctionOutline, line: Line, visit: Visit, recording: Recording) -> ControlFlow | None:
     """Return the flow of one call, and of the rounds of the loops around a line; None if it was not recorded."""
     function, traces = outline.scope, recording.traces.of(line, visit)
     if not isinstance(function, ast.FunctionDef) or not traces or traces[0].function != function.name:
@@ -129,17 +131,17 @@ def flow_in_visit(outline: Outline, line: Line, visit: Visit, recording: Recordi
     return ControlFlow(outline, known, {statement for statement in known if traces[0].flags[slots[statement]]})
 
 
-def _loops_around(row: Row) -> list[Row]:
+def _loops_around(row: OutlineRow) -> list[OutlineRow]:
     """Return the loops that repeat a row, the outermost one first. These include a `while` itself, but not a `for`."""
     loops = [clause for clause in row.enclosing() if clause.kind in ("for", "while")][::-1]
     return [*loops, row] if row.kind == "while" else loops
 
 
-def _statements_of(row: Row) -> list[ast.stmt]:
+def _statements_of(row: OutlineRow) -> list[ast.stmt]:
     return [*([row.statement] if row.statement else []), *(row.body if row.has_inline_body else ())]
 
 
-def flow_in_recording(outline: Outline, line: Line, source: Source) -> ControlFlow:
+def flow_in_recording(outline: FunctionOutline, line: Line, source: Source) -> ControlFlow:
     """Return what has run in any visit of any server. The source needs a recording."""
     known = {}
     for row in outline.rows[1:]:
@@ -151,7 +153,7 @@ def flow_in_recording(outline: Outline, line: Line, source: Source) -> ControlFl
     return ControlFlow(outline, known)
 
 
-def flow_up_to(outline: Outline, reached: Iterable[Row]) -> ControlFlow:
+def flow_up_to(outline: FunctionOutline, reached: Iterable[OutlineRow]) -> ControlFlow:
     """Return what the source alone proves about a visit that has reached some rows."""
     known: dict[ast.stmt, bool] = {}
     on_the_way = [each for row in reached for each in (row, *row.enclosing())]
@@ -171,7 +173,7 @@ def flow_up_to(outline: Outline, reached: Iterable[Row]) -> ControlFlow:
     return ControlFlow(outline, known)
 
 
-def _note_passed(rows: Sequence[Row], known: dict[ast.stmt, bool]) -> None:
+def _note_passed(rows: Sequence[OutlineRow], known: dict[ast.stmt, bool]) -> None:
     """Note the rows of a block that a thread has come through."""
     for row in rows:
         if row.statement is None or row.earlier is not None:

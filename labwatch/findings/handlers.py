@@ -112,6 +112,17 @@ def _lines_with_accepting_status(state: StateIndex[Any], call: Call) -> list[Lin
     return list(lines)
 
 
+def guards_of_acceptance(state: StateIndex[Any], call: Call) -> set[tuple[str, int]]:
+    """Return the locations of the conditions that a request must pass to be accepted.
+
+    Screen: raft-take_entries-3.
+    """
+    locations: set[tuple[str, int]] = set()
+    for line in accepting_lines(state, call):
+        locations.update(condition.location for condition, _ in state.code.guards(line))
+    return locations
+
+
 def decision_to_refuse(state: StateIndex[Any], call: Call, *, has_refused: bool) -> Branch | None:
     """Return the decision that best explains why a handler has not done more.
 

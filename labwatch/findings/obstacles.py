@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
@@ -76,6 +76,18 @@ def _has_read(decision: Branch, change: Change) -> bool:
         return True
     values = [value for _, value in decision.operands] or [True, False]
     return any(type(value) is type(change.new) and value == change.new for value in values)
+
+
+def why_waiting(state: StateIndex[Any], owner: Owner, lines: Sequence[Line]) -> Iterator[Fact]:
+    """Yield the condition whose last outcome keeps an owner from some lines, however long ago it was tested.
+
+    A thread that has missed a notification tests nothing any more.
+    """
+    last_by_condition = {branch.line.location: branch for branch in _branches(state, owner, state.end)}
+    last_tests = sorted(last_by_condition.values(), key=lambda decision: decision.time)
+    obstacle = _likeliest_obstacle(state, lines, last_tests, since=0.0)
+    if obstacle:
+        yield state.decided(obstacle.decisions[0], after=" when it was last tested")
 
 
 # --- the search for an obstacle ---

@@ -30,30 +30,30 @@ KINDS: dict[type[ast.AST], Kind] = {
 
 
 @dataclass(eq=False)
-class Row:
+class OutlineRow:
     """A statement without its blocks, or the head of a clause. An `elif` is an "if" with an earlier clause."""
 
     kind: Kind
     lines: range
     statement: ast.stmt | None  # None for a clause that is no statement, such as `else:`
-    parent: Row | None  # the clause whose block has this row
-    earlier: Row | None = None  # the clause before this one in the same compound statement
+    parent: OutlineRow | None  # the clause whose block has this row
+    earlier: OutlineRow | None = None  # the clause before this one in the same compound statement
     body: Sequence[ast.stmt] = ()  # the statements of its block
-    block: list[Row] = field(default_factory=list)  # their rows and clauses; none if they are on this row's line
+    block: list[OutlineRow] = field(default_factory=list)  # their rows and clauses; none if they are on this row's line
 
     @property
     def has_inline_body(self) -> bool:
         """Whether it is like `if done: return`."""
         return bool(self.body) and not self.block
 
-    def enclosing(self) -> Iterator[Row]:
+    def enclosing(self) -> Iterator[OutlineRow]:
         """Yield the clauses around this row, innermost first."""
         clause = self.parent
         while clause is not None:
             yield clause
             clause = clause.parent
 
-    def earlier_clauses(self) -> Iterator[Row]:
+    def earlier_clauses(self) -> Iterator[OutlineRow]:
         """Yield the clauses before this one in its compound statement, the nearest one first."""
         clause = self.earlier
         while clause is not None:
@@ -61,23 +61,23 @@ class Row:
             clause = clause.earlier
 
 
-class Outline:
+class FunctionOutline:
     """The rows of the innermost function or class around a line, or else of the line's top-level statement."""
 
     def __init__(self, scope: ast.stmt, code: Sequence[str]) -> None:
         self.scope = scope
         self.code = code  # the lines of the file
-        self.rows: list[Row] = []  # in the order of the source
+        self.rows: list[OutlineRow] = []  # in the order of the source
         if isinstance(scope, ast.FunctionDef | ast.ClassDef):
             self._add_clause("def", scope.lineno, _end_of_signature(scope), scope, scope.body, None)
         else:
             self._add_statement(scope, None)
 
-    def row_at(self, number: int) -> Row:
+    def row_at(self, number: int) -> OutlineRow:
         """Return the row that has a line, or else the last one before it."""
         return next((row for row in reversed(self.rows) if row.lines.start <= number), self.rows[0])
 
-    def _add_statement(self, statement: ast.stmt, parent: Row | None, earlier: Row | None = None) -> None:
+    def _add_statement(self, statement: ast.stmt, parent: OutlineRow | None, earlier: OutlineRow | None = None) -> None:
         end = max([statement.lineno, *(part.end_lineno or 0 for part in head_of(statement))])
         kind = KINDS.get(type(statement))
         if kind is None:  # a nested function is one row, because it has visits of its own
@@ -104,14 +104,16 @@ class Outline:
         if finalbody := getattr(statement, "finalbody", ()):
             self._add_keyword("finally", finalbody, parent, clause)
 
-    def _add_cases(self, statement: ast.Match, head: Row) -> None:
+    def _add_cases(self, statement: ast.Match, head: OutlineRow) -> None:
         clause = None
         for case in statement.cases:
             first = self._line_of_keyword("case", case.pattern.lineno)
             end = (case.guard or case.pattern).end_lineno or first
             clause = self._add_clause("case", first, end, None, case.body, head, clause)
 
-    def _add_keyword(self, keyword: Kind, body: Sequence[ast.stmt], parent: Row | None, earlier: Row) -> Row:
+    def _add_keyword(
+        self, keyword: Kind, body: Sequence[ast.stmt], parent: OutlineRow | None, earlier: OutlineRow
+    ) -> OutlineRow:
         number = self._line_of_keyword(keyword, body[0].lineno)
         return self._add_clause(keyword, number, number, None, body, parent, earlier)
 
@@ -127,11 +129,11 @@ class Outline:
         last: int,
         statement: ast.stmt | None,
         body: Sequence[ast.stmt],
-        parent: Row | None,
-        earlier: Row | None = None,
-    ) -> Row:
+        parent: OutlineRow | None,
+        earlier: OutlineRow | None = None,
+    ) -> OutlineRow:
         body = [each for each in body if not is_docstring(each)]
-        row = Row(kind, range(first, last + 1), statement, parent, earlier, body)
+        row = OutlineRow(kind, range(first, last + 1), statement, parent, earlier, body)
         self.rows.append(row)
         if parent:
             parent.block.append(row)
@@ -141,7 +143,7 @@ class Outline:
         return row
 
 
-def outline_around(line: Line) -> Outline | None:
+def outline_around(line: Line) -> FunctionOutline | None:
     """Return None if the line is in no statement, as when its file has changed since the trial."""
     scope = None
     for node in read_source(line.file).nodes:  # an inner node follows the nodes around it
@@ -150,7 +152,7 @@ def outline_around(line: Line) -> Outline | None:
             scope = node
     if not isinstance(scope, ast.stmt):
         return None
-    return Outline(scope, [text.rstrip() for text in linecache.getlines(line.file)])
+    return FunctionOutline(scope, [text.rstrip() for text in linecache.getlines(line.file)])
 
 
 def _end_of_signature(scope: ast.FunctionDef | ast.ClassDef) -> int:

@@ -276,7 +276,7 @@ class Follower:
             return
         cls = call.sent.request.args_type.__name__
         value = _plain_value(fields[field], inner)
-        text = f"sent {field} = {value_text(value)} to server {call.sent.to}"
+        text = f"sent {_field_text(field, value)} to server {call.sent.to}"
         step = Step(Fact.at(built.origin, built.owner, text), value)
         trail = replace(trail, owner=built.owner, origin=built.origin, position=built.changes)
         trail = replace(trail, steps=(*trail.steps, step), attributes=tuple(inner))
@@ -342,6 +342,11 @@ def _stored_value(change: Change, variable: Variable) -> Value:
     if change.start is not None and len(change.new) == len(change.old) == 1:
         new = change.new[0]
     return values_at(new, variable[len(change.variable) :])
+
+
+def _field_text(field: str, value: Value) -> str:
+    """Name a field of a message, with its value if that is a plain one."""
+    return field if value is ABSENT else f"{field} = {value_text(value)}"
 
 
 def _plain_value(value: Any, attributes: list[str]) -> Value:

@@ -143,7 +143,7 @@ def test_config_calls_replies_and_saves_are_recorded(journal: Journal, cfg: Conf
         {"kind": "connect", "server": 1, "incarnation": 1, "yes": False},
         {"kind": "asked"} | first,
         {"kind": "said"} | first | {"term": 3, "leads": False},
-        {"kind": "noted", "text": "checkTerms: {0: 3}", "topic": "result"},
+        {"kind": "noted", "text": "checkTerms: server 0 in term 3", "topic": "result"},
         {"kind": "took"} | first | {"command": "x", "index": -1, "term": 3, "leads": False},
         {"kind": "took"} | first | {"command": "nonsense", "index": None, "term": None, "leads": None},
         {"kind": "took"} | first | {"command": "<list 1>", "index": -1, "term": 3, "leads": False},

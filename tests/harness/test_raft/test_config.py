@@ -189,7 +189,7 @@ def test_leader_of_a_newer_term_hides_no_two_leaders_of_an_older_one(cluster: Cl
 
 def test_check_one_leader_fails_after_ten_rounds_without_leader(cluster: Cluster) -> None:
     cfg = cluster.make(2)
-    with raises(r"expected one leader, got none: connected servers said \(term, leader\) \{0: \(1, False\), 1: \(1, F"):
+    with raises(r"expected one leader, got none: GetState showed servers 0 and 1 in term 1 at "):
         cfg.checkOneLeader()
     assert len(cluster.pauses) == 10
 
@@ -197,7 +197,8 @@ def test_check_one_leader_fails_after_ten_rounds_without_leader(cluster: Cluster
 def test_check_terms_fails_if_connected_servers_disagree(cluster: Cluster) -> None:
     cfg = cluster.make(3)
     cluster.states((3, False), (3, True), (4, False))
-    with raises(r"servers disagree on term: \{0: 3, 1: 3, 2: 4\} at "):
+    states = "server 0 in term 3; server 1 as leader of term 3; server 2 in term 4"
+    with raises(f"servers disagree on term: GetState showed {states} at "):
         cfg.checkTerms()
     cfg.disconnect(2)
     assert cfg.checkTerms() == 3
@@ -380,8 +381,8 @@ def test_differing_logs_are_noted_once_and_only_near_the_difference(cluster: Clu
     with raises("apply error: commit index=40 server=1 x+[.]{3} of 5000 characters != server=0 40"):
         cfg.check()
     assert [line[12:] for line in cluster.trial.events if ": log " in line] == [
-        f"1: log {{..., 37: 37, 38: 38, 39: 39, 40: '{'x' * 20}... of 5000 characters'}}",
-        "0: log {..., 37: 37, 38: 38, 39: 39, 40: 40, 41: 41, 42: 42, 43: 43, ...}",
+        f"1: log ..., entry 37 = 37, entry 38 = 38, entry 39 = 39, entry 40 = '{'x' * 20}... of 5000 characters'",
+        f"0: log ..., {', '.join(f'entry {index} = {index}' for index in range(37, 44))}, ...",
     ]
 
 
@@ -680,7 +681,8 @@ def test_one_without_retry_fails_two_seconds_after_acceptance(
     seen = accept(cluster, 1, [1, 2], [0])
     now = fake_clock(cluster, monkeypatch)
     with raises(
-        r"one\(100\) failed to reach agreement: server 1 accepted it at index 1; servers that applied index 1 \(2 needed\): {0: 100}"
+        r"one\(100\) failed to reach agreement: server 1 accepted it, and 2 servers must apply it; "
+        "at index 1, server 0 had applied 100 at "
     ):
         cfg.one(100, 2, retry=False)
     assert seen == [100]

@@ -15,7 +15,7 @@ from labrun.labs.raft.variables import Name, Variables
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.handlers import decision_to_refuse
-from labwatch.findings.obstacles import why_not_reached, why_unchanged
+from labwatch.findings.obstacles import why_not_reached, why_unchanged, why_waiting
 from labwatch.findings.origins.trail import message_behind
 from labwatch.findings.sources import message_built, request_built
 from labwatch.findings.state_index import StateIndex, is_constant
@@ -51,7 +51,8 @@ class StageFacts:
         """Yield what keeps the last active server from an election. Screen: two-clocks."""
         owner = max(owners, key=self._last_activity)
         call_sites = self._trial.places.call_sites("vote")
-        yield from islice(why_not_reached(self._state, owner, call_sites, self._since), 2)
+        obstacle = list(islice(why_not_reached(self._state, owner, call_sites, self._since), 2))
+        yield from obstacle or why_waiting(self._state, owner, call_sites)
         # A server also changes its term when it adopts a newer one, which has nothing to do with a missing election
         adopters = self._handlers | {line.function for line in self._trial.places.term_adopters()}
         yield from self._stuck(owner, "term", "timer", "role", without=adopters)
@@ -196,7 +197,8 @@ class StageFacts:
         last_commits = state.last_changes(owner, [self._variables["commit"]])
         since = last_commits[0].time if last_commits else self._since
         puts = self._trial.places.puts() or state.source.uses("put")
-        yield from why_not_reached(state, owner, puts, since)
+        obstacle = list(why_not_reached(state, owner, puts, since))
+        yield from obstacle or why_waiting(state, owner, puts)
 
     def _last_put(self, owner: Owner) -> Iterator[Fact]:
         """Yield a server's last message on applyCh, and the line that built it. Screen: raft-next_message."""

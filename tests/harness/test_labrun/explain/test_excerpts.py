@@ -21,7 +21,7 @@ from labrun.report.stored_finding import ShownCode
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.highlights import Highlight
-from test_labwatch.state.test_recorder import Program
+from support.fake_recording import Program
 
 pytestmark = pytest.mark.quick
 

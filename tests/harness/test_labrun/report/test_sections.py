@@ -105,7 +105,7 @@ def test_excerpt_grows_from_its_main_line(height, rows):
         ("a cause; see send (my.py:20)", 6, "a cause", ["my.py:9 in vote"]),
         ("a cause; see send (my.py:20)", 7, "a cause\nsee also send (my.py:21)", ["my.py:9 in vote"]),
         ("a cause; see send (my.py:20)", 8, "a cause", ["my.py:9 in vote", "my.py:21 in send"]),
-        ("a cause; see resend (my.py:30)", 7, "a cause", ["my.py:9 in vote"]),
+        ("a cause; see resend (my.py:30)", 7, "a cause\nsee also send (my.py:21)", ["my.py:9 in vote"]),
     ],
     ids=["no room", "room for its name", "room for its code", "another function"],
 )
@@ -121,7 +121,7 @@ def test_function_of_a_cause_is_named_if_its_excerpt_does_not_fit(text, height, 
     assert list(sections) == titles
 
 
-def test_name_of_a_function_leaves_the_room_to_a_later_excerpt():
+def test_later_excerpt_does_not_take_the_place_of_the_first_one():
     excerpts = (
         Excerpt("my.py:21 in send", (Statement(21, ("call(", "    args", ")")),), "my.py:21", "send"),
         Excerpt("my.py:9 in vote", (Statement(9, ("grant()",)),), "my.py:9", "vote"),
@@ -130,19 +130,19 @@ def test_name_of_a_function_leaves_the_room_to_a_later_excerpt():
     cause = StoredFinding("", "suspected", "", "a cause; see send (my.py:20)", found_by="diagnosis", brief="a cause")
     record = failure().with_findings([replace(NO_FAILURE, shown_code=ShownCode(excerpts)), cause])
     sections = fit_failure(record, "it broke", 80, 6).sections
-    assert sections == [("likely causes", "a cause"), ("my.py:9 in vote", "    9 | grant()")]
+    assert sections == [("likely causes", "a cause\nsee also send (my.py:21) and vote (my.py:9)")]
 
 
 def test_second_excerpt_is_dropped_before_the_first_one_is_cut():
     value = Statement(7, ("free = " + "vote is None and " * 8 + "True",), 1, is_lead=True)
-    first = Excerpt("my.py:9 in vote", (value, Statement(9, ("if free:",), is_lead=True)))
-    second = Excerpt("my.py:21 in send", (Statement(21, ("call()",), is_lead=True),))
-    record = failure(shown_code=ShownCode((first, second)))
-    shown = {height: dict(fit_failure(record, "it broke", 80, height).sections) for height in (6, 7, 9)}
-    assert shown[6] == {first.title: "    9 | if free:"}  # although the second excerpt would fit
-    assert list(shown[7]) == [first.title]
-    assert "7 | free =" in shown[7][first.title]
-    assert list(shown[9]) == [first.title, second.title]
+    first = Excerpt("my.py:9 in vote", (value, Statement(9, ("if free:",), is_lead=True)), "my.py:9", "vote")
+    second = Excerpt("my.py:21 in send", (Statement(21, ("call()",), is_lead=True),), "my.py:21", "send")
+    record = failure(causes=("a cause",), shown_code=ShownCode((first, second)))
+    stages = []
+    for height in range(7, 13):
+        shown = dict(fit_failure(record, "it broke", 80, height).sections)
+        stages.append(("7 | free =" in shown[first.title], second.title in shown))
+    assert list(dict.fromkeys(stages)) == [(False, False), (True, False), (True, True)]
 
 
 def test_long_chain_of_calls_keeps_its_first_and_its_last_calls_with_one_row_each():

@@ -28,7 +28,9 @@ SLOWEST = """
     slip-unstarted-thread slip-unused-local slip-without-effect snapshot-fails-its-guard
     snapshot-taken-for-a-command source-of-a-message source-of-a-missing-shard source-of-a-snapshot-term
     stall-between-two-sections stall-without-a-suspect unsaved-snapshot-without-a-restart vote-with-a-local-variable
-    wrong-number-in-a-request wrong-number-in-a-transfer
+    wrong-number-in-a-request wrong-number-in-a-transfer entries-overwritten-in-place exception-after-a-restart
+    exception-after-kill leader-withholds-entries loop-waits-for-its-own-future loop-waits-in-a-full-queue
+    snapshot-merged-into-the-old-state
 """.split()  # noqa: SIM905
 """These screens each take about a second of CPU time or more, so they run only before a release."""
 

@@ -202,7 +202,7 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "self.entriesFrom(prev + 1), self.commitIndex",
         "self.entriesFrom(prev), self.commitIndex",
         "TestBasicAgree2B",
-        r"had the request AppendEntriesArgs.*; AppendEntriesArgs is built in entriesSender ",
+        r"(?s)built AppendEntries\(Term=1, .*Entries: 1 item.* in entriesSender .*raised the exception",
     ),
     "a request without its last entry": (
         "self.entriesFrom(prev + 1), self.commitIndex",
@@ -238,8 +238,8 @@ MISTAKES = {  # a text of the reference Raft, its replacement, a test, and a fac
         "if i > self.lastIndex() or self.term(i) != entry.Term:",
         f"if self.term(i) != entry.Term:{MARK}",
         "TestBasicAgree2B",
-        r"raised the exception, with index = 1  in term .* from AppendEntries \(@\)\n.*had .*tape = \[LogEntry.*epoch = 1.*\n"
-        r".*had the request AppendEntriesArgs\(Term=1, ",
+        r"(?s)sent Entries to server 1 .*led to the exception, with i = 1  in AppendEntries \(@\)\n"
+        r".*raised the exception, with index = 1, .*tape = \[LogEntry.*  in term .* from AppendEntries \(@\)",
     ),
 }
 

@@ -5,11 +5,9 @@ from __future__ import annotations
 import gc
 import random
 import sys
-import textwrap
 import weakref
 from contextlib import suppress
 from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import pytest
@@ -17,16 +15,15 @@ import pytest
 from conftest import REPOSITORY
 from labrun.explain import reruns
 from labrun.explain.reruns import rerun
-from labrun.run.trial_recorder import TrialRecorder
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import new_run
 from labrun.run.trial_settings import LabTest, Window
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
-from labwatch.source import Source
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
 from labwatch.state.values import PRESENT, Opaque, path_text
+from support.fake_recording import Program
 from support.paths import SOLUTIONS
 from support.virtual_trials import run_failing, run_or_raise, trial_of
 
@@ -34,60 +31,9 @@ pytestmark = pytest.mark.quick
 
 SERVER = Owner("server", 0, 1)
 
-PROGRAM = """\
-import collections, enum, heapq, threading, typing
-from dataclasses import dataclass
-
-Role = enum.Enum("Role", "FOLLOWER LEADER")
-Pair = typing.NamedTuple("Pair", [("term", int), ("command", str)])
-
-@dataclass(slots=True)
-class Entry:
-    term: int
-
-class Part:
-    def __init__(self, server):
-        self.server, self.next = server, 1
-{top}
-class Server:
-    def __init__(self, *arguments):
-        self.term, self.role, self.log, self.table = 0, Role.FOLLOWER, [Entry(0)], {{}}
-        self.parts, self.seen, self.queue = [Part(self)], set(), collections.deque()
-        self.parts[0].next = 2
-
-    def GetState(self): ...
-
-    def act(self):
-{body}
-"""
-
 
 def fields_at(recording, owner, time):
     return fields_after(change for change in recording.changes_until(time) if change.owner == owner)
-
-
-class Program:
-    """An instrumented module with one recorded server, outside any world."""
-
-    def __init__(self, folder: Path, body: str, top: str = "") -> None:
-        file = folder / "program.py"
-        file.write_text(PROGRAM.format(top=top, body=textwrap.indent(body, " " * 8)))
-        self.source = Source([file])
-        self.recorder = TrialRecorder(self.source, lambda path: True, (), 0.0, None, only_changes=False)
-        self.journal = self.recorder.start(lambda: 0.0, lambda: ("thread", 1))
-        self.module = ModuleType(__name__)  # dataclasses looks for the module of a class
-        exec(self.recorder.compile(self.module, str(file), False), vars(self.module))
-        self.journal.started(0, 1, [])
-        self.server = self.recorder.following("server", self.module.Server)([], 0, None)
-        self.recording = self.recorder.recording
-        self.first_line = file.read_text().splitlines().index("    def act(self):") + 2
-
-    def act(self) -> list[str]:
-        """Run the body, and return its changes as text."""
-        before = len(self.recording.changes)
-        self.server.act()
-        assert self.recording.error is None
-        return list(map(str, self.recording.changes[before:]))
 
 
 @pytest.mark.parametrize(
@@ -155,7 +101,9 @@ def test_condition_sees_a_field_as_it_is(tmp_path, made, step, has_line):
     program = Program(tmp_path, body, CONTAINERS)
     program.act()
     changes = program.recording.changes[: program.recording.decisions[-1].changes]
-    assert fields_after(changes)["x"] == Inspector(lambda module: module == __name__).copy(program.server.x)
+    assert fields_after(changes)["x"] == Inspector(lambda module: module == program.module.__name__).copy(
+        program.server.x
+    )
     lines = {line.number - program.first_line for line in changes[-1].origin.stack if line.function == "act"}
     assert lines == ({1} if has_line else set())
 
