@@ -7,6 +7,7 @@ IndexError, the suspect of the inner call is `index - self.base`, and that of th
 from __future__ import annotations
 
 import ast
+import builtins
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
@@ -73,6 +74,8 @@ def failing_calls(trial: AnyModel) -> list[FailingCall]:
         call = FailingCall(stack[depth:], expression, *_recorded_at(line, trial))
         if not calls:
             suspects = _suspects(call, error.text, trial)
+        elif _is_wrong_name(error.text):
+            suspects = []  # the callers have passed the right object
         elif MISSING_ATTRIBUTE.search(error.text) and not calls[-1].got_value_from_caller:
             suspects = []  # the wrong object is an item or a result, so the arguments that have selected it are right
         else:
@@ -142,6 +145,12 @@ def _suspects(call: FailingCall, error: str, trial: AnyModel) -> list[ast.expr]:
         condition, _ = guards[-1]
         return _operands_at(condition, source)
     return operands_in(call.expression) if call.expression else _operands_at(call.line, source)
+
+
+def _is_wrong_name(error: str) -> bool:
+    """Whether an instance of a proper class lacks an attribute. If None or a tuple lacks one, the object is wrong."""
+    missing = MISSING_ATTRIBUTE.search(error)
+    return missing is not None and missing["type"] != "NoneType" and not hasattr(builtins, missing["type"])
 
 
 def _operands_at(line: Line, source: Source) -> list[ast.expr]:

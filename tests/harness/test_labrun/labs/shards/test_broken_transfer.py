@@ -7,6 +7,7 @@ import pytest
 
 import labgob
 from labrun.labs.shards.diagnoses.broken_transfer import is_plain_confirmation
+from labwatch.trial_model import Call
 
 
 @pytest.mark.parametrize(
@@ -23,6 +24,6 @@ from labrun.labs.shards.diagnoses.broken_transfer import is_plain_confirmation
 )
 def test_confirmation(values, is_confirmation):
     reply_type = make_dataclass("Reply", [(name, type(value), type(value)()) for name, value in values.items()])
-    sent = SimpleNamespace(request=SimpleNamespace(reply_type=reply_type))
-    ended = SimpleNamespace(reply=labgob.encode(reply_type(**values)))
-    assert is_plain_confirmation(SimpleNamespace(sent=sent, ended=ended)) is is_confirmation
+    call = Call(SimpleNamespace(request=SimpleNamespace(reply_type=reply_type)))
+    call.ended = SimpleNamespace(reply=labgob.encode(reply_type(**values)))
+    assert is_plain_confirmation(call) is is_confirmation
