@@ -249,6 +249,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     heartbeats = [event for event in events if event.get("method") == "Raft.AppendEntries"]
     assert terms_led == {(event["server"], event["args"]["Term"]) for event in heartbeats}
     del header["cause_period"]
+    assert header.pop("first_cause")["servers"] == [0]
     assert header == {
         "schema": 1,
         "events": said,
@@ -265,6 +266,8 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
         "races": [],
         "interrupted": False,
         "protocol": "raft",
+        "needed_stalls": [],
+        "scenario": False,
     }
     assert "claims to be leader" in header["message"]
     assert header["facts"].startswith(header["message"])
