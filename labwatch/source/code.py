@@ -198,11 +198,6 @@ class Code:
         nodes = _nodes_in_head(self._statement(line))
         return list(dict.fromkeys(node.id for node in nodes if isinstance(node, ast.Name)))
 
-    def names_assigned(self, line: Line) -> set[str]:
-        """The local variables that a line assigns."""
-        nodes = _nodes_in_head(self._statement(line))
-        return {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
-
     def writers(self, variable: Variable, *, of_self: bool = False) -> list[Line]:
         """The lines that may change a field; with `of_self`, only those that reach it through `self`."""
         found = []

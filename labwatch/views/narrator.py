@@ -32,10 +32,10 @@ class Arrow(NamedTuple):
 
 
 class EntryFate(NamedTuple):
-    """What the servers have first applied at the index of a command that Start accepted."""
+    """Start has accepted a command at an index. These events show which command each server applied at that index."""
 
-    applied: list[j.Applied]  # this entry
-    replaced: list[j.Applied]  # another one
+    applied: list[j.Applied]  # of the servers that applied the accepted entry
+    replaced: list[j.Applied]  # of the servers that applied another entry
 
 
 class LogLayout(NamedTuple):
@@ -88,7 +88,7 @@ class Narrator[CallType: Call](ABC):
         return {"stretches": [], "elections": []}
 
     def fate_of_entry(self, took: j.Took) -> EntryFate:
-        """Say where a command that Start accepted was applied."""
+        """Say which servers have applied the entry that Start accepted, and which have applied another one."""
         return EntryFate([], [])
 
     def find_log(self, changes: Sequence[Change]) -> LogLayout | None:
