@@ -11,8 +11,6 @@ A server gets its Raft from `Make` in this module, so the harness can combine an
 committed operations from an `ApplyCh`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Protocol
 

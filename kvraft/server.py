@@ -5,8 +5,6 @@ from old data. An operation may stand in the log several times, because a clerk 
 server executes it once.
 """
 
-from __future__ import annotations
-
 import io
 import threading
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Most tests of lab 3 are this one with other parameters. Every client appends ele
 shows which appends were lost, repeated or reordered.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 

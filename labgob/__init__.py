@@ -22,8 +22,6 @@ Two mistakes break a Raft quietly, in Go and here. Each causes a `LabgobWarning`
 The section "Encoding" of docs/api.md lists the types that can be sent, and says how each arrives.
 """
 
-from __future__ import annotations
-
 import dataclasses
 from collections.abc import Callable
 from typing import Any, BinaryIO

@@ -1,7 +1,5 @@
 """Read the type annotations of a solution's messages and saved state."""
 
-from __future__ import annotations
-
 import annotationlib
 import dataclasses
 import functools

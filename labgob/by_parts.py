@@ -4,8 +4,6 @@ msgspec refuses every type with an interface in it (labgob.annotations.is_interf
 NamedTuple as a list, whereas a message has the names of its fields. Each part without such an obstacle goes to msgspec.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import typing

@@ -1,7 +1,5 @@
 """Warn if LabDecoder returns something else than the value that was encoded."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections import Counter

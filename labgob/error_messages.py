@@ -1,7 +1,5 @@
 """The messages for values that cannot be encoded or decoded. Each names the field, as in `Entries[2].Term`."""
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import typing

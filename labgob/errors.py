@@ -1,7 +1,5 @@
 """The exception and the warning of labgob, and the count of mistakes."""
 
-from __future__ import annotations
-
 import sys
 import threading
 import warnings

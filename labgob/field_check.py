@@ -5,8 +5,6 @@ error: an Enum to a str, a dataclass to a dict or to another dataclass. The chec
 decoding would run the solution's `__post_init__` and `__eq__`.
 """
 
-from __future__ import annotations
-
 import enum
 import functools
 import types

@@ -8,8 +8,6 @@ Recording also makes a private copy of the recorded state. The caller encodes th
 change an entry while it is encoded, and change it back afterwards.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import functools

@@ -4,8 +4,6 @@ The encoded form of a dataclass or an Enum does not tell its class. With the che
 `dict` has given something else. The checksum uses spare bits, because the lab's tests limit the size of saved state.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import zlib
 from typing import Any

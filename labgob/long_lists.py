@@ -7,8 +7,6 @@ The cache has no lock, which would be a scheduling point in virtual time. It nee
 changes, and because threads that disturb each other's counts or keys only cause a block to be encoded again.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable
 from typing import Any, Literal

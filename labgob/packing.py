@@ -5,8 +5,6 @@ zero fields are left out, and in an `Any`, types that msgpack does not have are 
 that does this for values of type T, or None if there is nothing to do, so that plain data costs nothing.
 """
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import functools

@@ -3,8 +3,6 @@
 Tools that show or judge messages learn their fields from here. No code of the solution runs.
 """
 
-from __future__ import annotations
-
 import annotationlib
 import contextlib
 import dataclasses

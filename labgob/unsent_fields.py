@@ -3,8 +3,6 @@
 msgspec leaves out a missing field if the class has its default as an attribute. `vars(args)` would lack such a field.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import operator

@@ -1,7 +1,5 @@
 """Describe the type of a value as an annotation, such as `dict[int, Shard]`."""
 
-from __future__ import annotations
-
 import enum
 import functools
 import operator

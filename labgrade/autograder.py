@@ -18,8 +18,6 @@ For a container with other limits, pass them to `make_zip`. The environment vari
 AUTOGRADER_MEMORY (in MB) take precedence, and AUTOGRADER_ROOT (/autograder) lets you try the autograder elsewhere.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sys

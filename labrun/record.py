@@ -10,8 +10,6 @@ Records are stored as lines of JSON (`to_line`, `from_line`). A change of the sc
 meaning increases SCHEMA.
 """
 
-from __future__ import annotations
-
 import re
 import traceback
 import zlib

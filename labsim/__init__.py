@@ -53,8 +53,6 @@ real thread uses one of the world's locks, the world fails with Unsupported.
 Only one world can be open at a time, in one `with` statement, and only the thread that opened it may use it.
 """
 
-from __future__ import annotations
-
 from labsim.errors import Deadlock, Endless, SimulationError, Spin, Stuck, Unsupported
 from labsim.scheduler.hang_detector import Patience
 from labsim.world import World

@@ -4,8 +4,6 @@ The innermost known folder around a file decides. So an environment inside the p
 an installed package can count as a program (`count_as_program`).
 """
 
-from __future__ import annotations
-
 import builtins
 import os
 import sysconfig

@@ -1,7 +1,5 @@
 """The errors with which a world fails. Each message says what happened, in which thread, where, and what to do."""
 
-from __future__ import annotations
-
 from types import FrameType
 
 Place = tuple[str, int, str]  # file, line and function

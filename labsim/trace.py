@@ -5,8 +5,6 @@ can be stored as JSON. The same seed and program give the same trace in every pr
 not, the program depends on something outside the world, and `compare` shows where that first became visible.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 Event = tuple[int, int, str, str]

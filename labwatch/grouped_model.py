@@ -8,8 +8,6 @@
 A group's model has the group's view of the journal (labwatch.groups), and its part of the recording.
 """
 
-from __future__ import annotations
-
 import functools
 import heapq
 import math

@@ -5,8 +5,6 @@ events are those of the journal, so a server has the same number as in the log a
 its indices into `peers` count from the group's first server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from typing import Protocol

@@ -1,7 +1,5 @@
 """The fields of messages, whatever their protocol."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections.abc import Iterable, Mapping, Sequence

@@ -4,8 +4,6 @@ A submission may have written the file, so unknown and invalid lines are ignored
 shortened long values. So the messages get classes that list the fields which the file shows.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -8,8 +8,6 @@ A lab's model derives from TrialModel, and adds the meaning of messages. Rules r
 the method for each event themselves, and get the event's Call. If the journal has dropped events, the model lacks them.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Iterable

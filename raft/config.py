@@ -26,8 +26,6 @@ applyCh fails a test like an exception in a thread: at the next method of Config
 Times are in seconds, unless a name contains ms.
 """
 
-from __future__ import annotations
-
 import functools
 import threading
 import time

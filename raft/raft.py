@@ -17,8 +17,6 @@ Three rules keep this correct:
 - All changes that Figure 2 wants on stable storage are saved before the lock is released, so before any reply is sent.
 """
 
-from __future__ import annotations
-
 import io
 import random
 import threading

@@ -10,8 +10,6 @@ Both must return quickly and leave long work to threads. A server gets its Raft 
 harness can combine any controller with any Raft.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Protocol
 

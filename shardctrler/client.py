@@ -1,7 +1,5 @@
 """The clerk: a client of the shard controller."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Sequence

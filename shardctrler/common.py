@@ -1,7 +1,5 @@
 """The messages between clerks and servers of the reference controller."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from shardctrler import api

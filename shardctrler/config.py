@@ -15,8 +15,6 @@ An operation for which the test waits must return within 10 s of the test's last
 from Go's config.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any

@@ -4,8 +4,6 @@ A configuration never changes, so any server that has it may return it. A Query 
 log, because a leader that has been cut off without noticing must not answer from old data.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

@@ -16,8 +16,6 @@ Both must return quickly and leave long work to threads. The server and the cler
 harness can combine any service with any controller and any Raft.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 

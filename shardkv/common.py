@@ -1,7 +1,5 @@
 """The messages of the reference service: those of clerks, and those between groups."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 OK = "OK"

@@ -17,8 +17,6 @@ for which the test waits must return within 10 s of the test's last step. docs/g
 config.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterable, Sequence
 from typing import Any

@@ -8,8 +8,6 @@ that it has lost to their new owners, and deletes them when these have committed
 only when all its shards have come and gone.
 """
 
-from __future__ import annotations
-
 import io
 import threading
 from collections.abc import Sequence

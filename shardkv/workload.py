@@ -1,7 +1,5 @@
 """The steps that the tests of part 4B share: keys whose values the test knows, and clients that work in threads."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable
 

@@ -1,7 +1,5 @@
 """The RPCs of clerks, which the diagnoses of a failed trial read."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

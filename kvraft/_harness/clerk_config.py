@@ -1,7 +1,5 @@
 """The part of a Config that makes clerks, runs their operations, and ends a test if an operation does not return."""
 
-from __future__ import annotations
-
 import gc
 import inspect
 import threading

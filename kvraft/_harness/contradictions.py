@@ -7,8 +7,6 @@ Clients may write the same value again, so a value alone does not identify a wri
 count: they were called before it returned, and no Put has certainly replaced them.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter, deque

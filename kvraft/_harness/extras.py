@@ -11,8 +11,6 @@ A name proves nothing. So a calm walk on the own Raft compares each result with 
 keeps a service on its own Raft.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import types

@@ -7,8 +7,6 @@ operations that explains all results (kvraft._harness.linearizability): briefly 
 that are still undecided.
 """
 
-from __future__ import annotations
-
 import bisect
 import functools
 import math

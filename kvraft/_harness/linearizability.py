@@ -17,8 +17,6 @@ operations that overlap. The search therefore ends after MAX_STEPS steps with th
 would give the same history different verdicts on different machines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from dataclasses import dataclass
 from typing import Literal, Protocol

@@ -1,7 +1,5 @@
 """An operation of a clerk, as the history records it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A Config of one group of servers and of their clerks: the base of lab 3's Config, and of the one for lab 4A."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Collection
 from typing import Any

@@ -1,7 +1,5 @@
 """Clients that work in threads of their own while a test goes on."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """The messages between clerks and servers. Add what you need; every field needs a type and a default value."""
 
-from __future__ import annotations
-
 if __name__ == "__main__":
     raise SystemExit("The tests start this code. To run them, type: pytest -m 3A --sim")
 

@@ -1,7 +1,5 @@
 """The container in which Gradescope grades a submission, and the limits that it adds to a policy."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from labgrade.base.policy import Grading

@@ -1,7 +1,5 @@
 """The course's own files: read one, such as the policy, and list those that its tests need."""
 
-from __future__ import annotations
-
 import filecmp
 import os
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ For a piece that the policy does not name, the lab's reference solution counts. 
 so only the commands that run or hand out something look for them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import filecmp
 import shutil

@@ -6,8 +6,6 @@
 31 Dec 2026, 23:59                   a day in words is first rewritten with digits
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import re

@@ -1,7 +1,5 @@
 """How late a submission is, and the share of its points that this costs."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

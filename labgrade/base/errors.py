@@ -1,7 +1,5 @@
 """The error with which a command of labgrade stops."""
 
-from __future__ import annotations
-
 
 class GradingError(Exception):
     """A command of labgrade cannot begin or go on. The message says why, and what to do."""

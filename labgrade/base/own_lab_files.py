@@ -5,8 +5,6 @@ lab.toml, the tests, the skeleton, the pages, a conftest.py, and the modules and
 `lab.subject` is the piece that students write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

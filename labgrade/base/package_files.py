@@ -6,8 +6,6 @@ by its dotted name, and any other file by its name in quotes. A test checks that
 The built-in policies stay behind, because a handout and an autograder get their own.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import posixpath

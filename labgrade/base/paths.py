@@ -4,8 +4,6 @@ pyproject.toml installs docs as `labgrade/docs`, and a part of tests/harness as 
 The lab's own tests are in `labrun.TESTS`.
 """
 
-from __future__ import annotations
-
 import fnmatch
 import os
 import site

@@ -32,8 +32,6 @@ Every key is optional. `read` raises GradingError for an unknown key and for a v
 describes the policy to students.
 """
 
-from __future__ import annotations
-
 import difflib
 import io
 import os

@@ -1,7 +1,5 @@
 """A question for the staff, with the commands that answer it. While it is open, it withholds the scores it is about."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, field

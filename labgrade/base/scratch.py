@@ -12,8 +12,6 @@ A process that is killed cannot remove its folders, but the system releases its 
 folders of this user whose lock file has the signature and is not locked. It leaves all other folders alone.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import functools

@@ -1,7 +1,5 @@
 """Find the tests that a grading runs: those of the lab and of the course that the policy's `parts` select."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

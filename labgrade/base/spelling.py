@@ -1,7 +1,5 @@
 """Names in a form that ignores accents, case and punctuation."""
 
-from __future__ import annotations
-
 import functools
 import re
 import unicodedata

@@ -1,7 +1,5 @@
 """The labs from which a course chooses its tests: those of this project, or one of the instructor's own."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Print the grader's sentences, wrapped between words if the output is a terminal."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import sys

@@ -4,8 +4,6 @@ The estimate comes from a few trials of the course's solution. Gradescope's proc
 other speeds, so it must leave a margin. A *round* is one trial of each test.
 """
 
-from __future__ import annotations
-
 import math
 import statistics
 import time

@@ -1,7 +1,5 @@
 """The options of `grade` and `return` that pass class lists, and explain their words."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 

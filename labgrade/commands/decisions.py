@@ -1,7 +1,5 @@
 """`accept`, `keep`, `assign`, `remove`, `--late` and `--on-time`. Each only adds entries to `decisions.toml`."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import shlex

@@ -1,7 +1,5 @@
 """The command `explain`: the reasons for a submission's grade, or for one test with its logs."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """The command `extend`: grant an extension to one student, or to the students in a file."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 from pathlib import Path

@@ -4,8 +4,6 @@ A command locks the folder, adds its inputs in memory, saves them, and only then
 have gone, and the folder must not lack a decision that the output confirms.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 import sys

@@ -19,8 +19,6 @@ own checks do not notice the bug, the docstring says `Caught by: nothing`, and w
 part, any of its tests should fail. Files whose names begin with `_` are shared by several bugs.
 """
 
-from __future__ import annotations
-
 import ast
 import io
 import math

@@ -1,7 +1,5 @@
 """The commands `grade`, `regrade` and `return`. Each adds its inputs to a grades folder, and computes all outputs."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 import sys

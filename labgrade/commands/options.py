@@ -1,7 +1,5 @@
 """The command line of `labgrade`: its commands, options and help texts."""
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Run a failed trial from a grades folder again: in the sandbox, with its output in the terminal."""
 
-from __future__ import annotations
-
 import argparse
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """The settings of `grade`: its options, its policy, and those that the folder keeps."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 from collections.abc import Sequence

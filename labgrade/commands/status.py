@@ -1,7 +1,5 @@
 """The command `status`: the progress of a grading, its questions and its decisions, computed at any time."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 

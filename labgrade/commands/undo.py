@@ -1,7 +1,5 @@
 """The command `undo`: take back a download, a class list, or an upload that nobody has imported."""
 
-from __future__ import annotations
-
 import argparse
 import shlex
 

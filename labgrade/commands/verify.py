@@ -5,8 +5,6 @@ course's tests run from copies with only the files that a handout or an autograd
 only the solution's API (labgrade.results.hidden_reads).
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Collection, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The course's own solutions take the place of the lab's references. The submissio
 seeds are shown, and nothing that the runs write is kept.
 """
 
-from __future__ import annotations
-
 import functools
 import subprocess
 import tempfile

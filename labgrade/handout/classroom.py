@@ -1,7 +1,5 @@
 """Make a template repository for GitHub: a handout with a workflow that scores each push."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

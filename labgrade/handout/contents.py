@@ -9,8 +9,6 @@ The handout of an instructor's own lab has the layout of the lab's folder (labgr
 project's packages in the folder TOOLS.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import re

@@ -1,7 +1,5 @@
 """The settings with which an editor, ripgrep and GitHub show a student her own files, and not the lab's tools."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

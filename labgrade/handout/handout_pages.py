@@ -11,8 +11,6 @@ Three kinds of comments mark the passages of a page that differ:
 A section whose heading names a part, and a row of a table that names one, appear only in handouts with this part.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Copy this project's packages and tests without solutions, for a handout or an autograder."""
 
-from __future__ import annotations
-
 import importlib.metadata
 import shutil
 from collections.abc import Collection, Iterable, Mapping

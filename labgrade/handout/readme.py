@@ -1,7 +1,5 @@
 """Write the README of a handout, which names its parts and says how a course grades."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

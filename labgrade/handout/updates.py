@@ -12,8 +12,6 @@ An update replaces a link to a file, and not the link's target. If it would have
 elsewhere, it stops before the first change.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """The files of the GitHub workflow in a template repository (labgrade.handout.classroom)."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from dataclasses import asdict, replace

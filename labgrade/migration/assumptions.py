@@ -1,7 +1,5 @@
 """Record the assumptions of earlier releases as decisions, so that today's grader does not ask about them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

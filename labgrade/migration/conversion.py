@@ -1,7 +1,5 @@
 """Write the inputs of today's format from an old grades folder, which stays as it is."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """Turn the modification times by which earlier releases ordered their inputs into the dates of commands."""
 
-from __future__ import annotations
-
 import stat
 import time
 from collections import Counter, defaultdict

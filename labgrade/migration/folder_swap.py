@@ -7,8 +7,6 @@ The new contents are in a subfolder, whose name tells the next step:
     .installing    has the whole backup, and its contents are moving up, `grading.json` last
 """
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Find the files that an old release has graded, and keep a copy of them if they are unchanged."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from dataclasses import replace

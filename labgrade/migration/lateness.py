@@ -1,7 +1,5 @@
 """Turn the lateness that an old folder has stored into a decision, if today's inputs cannot give it."""
 
-from __future__ import annotations
-
 from labgrade.base.delay import HOUR, ON_TIME, UNKNOWN_DELAY, Delay
 from labgrade.migration.old_folder import OldAttempt
 from labgrade.results.attempts import Attempts

@@ -3,8 +3,6 @@
 Those releases rewrote the file in each command, and did not record whether the staff imported it.
 """
 
-from __future__ import annotations
-
 import csv
 from collections import defaultdict
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Read the files of an old grades folder. The classes have only the keys that the conversion needs."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Convert `grading.json`, and the class lists with the staff's explanations of them."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

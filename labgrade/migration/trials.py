@@ -8,8 +8,6 @@
 - Up to version 1.8, only a run's report named the version of Python.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import re

@@ -3,8 +3,6 @@
 Version 1.6 introduced `uploads.json`, and 1.7 changed its form. Before that, only the last upload itself is known.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 from collections.abc import Iterator

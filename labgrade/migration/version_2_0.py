@@ -3,8 +3,6 @@
 Until `grading.json` has the new format, a stopped conversion begins again, and finds all that it reads unchanged.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import shutil

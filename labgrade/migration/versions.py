@@ -1,7 +1,5 @@
 """Turn the attempts of an old submission into versions, corrections, and decisions about them."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The rest of the grader asks a `Platform` object, and never tests for a platform's name.
 """
 
-from __future__ import annotations
-
 from labgrade.platforms.canvas import Canvas
 from labgrade.platforms.common import NO_PLATFORM, Platform
 from labgrade.platforms.moodle import Moodle

@@ -9,8 +9,6 @@ If a student uploads `messages.py` again, Canvas calls it `messages-1.py`, and a
 removes both suffixes, so that the student's files can import each other.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Sequence
 

@@ -1,7 +1,5 @@
 """The interface of a platform, and the values that it takes and returns."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from datetime import datetime, tzinfo
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Moodle. Paths in this module are those of its source, below mod/assign/."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from datetime import UTC, datetime, tzinfo

@@ -3,8 +3,6 @@
 A draft needs no entry: it is the only status that ends with text in parentheses.
 """
 
-from __future__ import annotations
-
 from labgrade.base.spelling import letters
 from labgrade.platforms.common import Status
 

@@ -1,7 +1,5 @@
 """The times (`strftimedaydatetime`) and durations in Moodle's worksheet, which it writes in the user's language."""
 
-from __future__ import annotations
-
 import functools
 import re
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The things that the staff should attend to, for the terminal and the class page."""
 
-from __future__ import annotations
-
 import shlex
 import textwrap
 from collections.abc import Collection, Iterable, Mapping, Sequence

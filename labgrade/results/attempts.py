@@ -5,8 +5,6 @@ which the staff has passed the files and the lists tells which. An attempt's own
 an attempt that came after the staff passed them.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from datetime import datetime, tzinfo

@@ -3,8 +3,6 @@
 It reads no earlier output, and writes nothing. labgrade.results.publish turns its result into files.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

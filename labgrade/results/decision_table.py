@@ -1,7 +1,5 @@
 """The staff's decisions in words, so that a colleague can explain each score. The class page and `status` show them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from datetime import date
 from typing import NamedTuple

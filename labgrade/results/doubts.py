@@ -3,8 +3,6 @@
 The staff sees only the first question about each submission, because its answer may settle the others.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -5,8 +5,6 @@ when a command first reads it, so that command adds them to the entry. If the fo
 about those that the command passes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -4,8 +4,6 @@ The files of a submission's process are untrusted. Logs are read without followi
 copied into a page of the lab's own (labwatch.picture).
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from labgrade.results.grades import Grade

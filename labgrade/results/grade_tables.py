@@ -1,7 +1,5 @@
 """`grades.csv` and `grades.json`: the results of all submissions, for spreadsheets and scripts."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

@@ -6,8 +6,6 @@ only the columns that identify students and this assignment's score, and only th
 It has the encoding, the separator and the titles of the class list.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import re

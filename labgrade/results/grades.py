@@ -6,8 +6,6 @@ graded has a `reason` and no points.
 `Grade` and the classes of its fields are also the schema of `grades.json`, where `final_score` is called `score`.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """A grade as Gradescope's results.json: https://gradescope-autograders.readthedocs.io/en/latest/specs/."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

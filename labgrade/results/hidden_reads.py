@@ -3,8 +3,6 @@
 The judge of each trial notes these reads (labrun.run.isolated.judge.attribute_reads).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from labgrade.base.policy import Grading

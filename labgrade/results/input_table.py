@@ -1,7 +1,5 @@
 """The inputs and uploads of a grades folder in words, each with the ID by which `undo` takes it back."""
 
-from __future__ import annotations
-
 import os
 from collections import defaultdict
 from datetime import UTC, datetime

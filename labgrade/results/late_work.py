@@ -4,8 +4,6 @@ The staff's decision comes first. Then come the platform's statement and the dat
 deadline counts. labgrade.students.lateness judges a single row, and labgrade.results.attempts finds that row.
 """
 
-from __future__ import annotations
-
 import functools
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence

@@ -3,8 +3,6 @@
 A note never stands for a doubt about a score. labgrade.results.doubts has those.
 """
 
-from __future__ import annotations
-
 import hashlib
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Write all outputs of a grades folder: the spreadsheets, the pages, and the files to upload."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from collections.abc import Iterator

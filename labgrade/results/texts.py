@@ -1,7 +1,5 @@
 """Grades as text: the table at the end of a grading, and the reasons for a submission's grade."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The questions about which version of a submission counts. labgrade.store.current_files finds the candidates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labgrade.base.questions import Answer, Question, pass_new_list, take_back

@@ -20,8 +20,6 @@ trials in several blocks, the order in which the blocks end decides how many tri
 (labgrade.running.block_runner). On real threads, the seed repeats the faults and not the schedule.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait

@@ -17,8 +17,6 @@ like this:
 If a trial has not passed and a disk is full, no record of its process counts, and the grading stops.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -5,8 +5,6 @@ A trial in real time ends with the cause `load` if the machine was too busy for 
 worker of a cluster. Further rounds run the missing trials, with fewer of them side by side (Runner.max_blocks).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 MAX_RETRIES = 5

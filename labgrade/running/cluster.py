@@ -15,8 +15,6 @@ grading may therefore begin on a cluster and continue without one.
 `dask worker` limits only the memory of its own process, not of its child processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import functools

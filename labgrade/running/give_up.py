@@ -4,8 +4,6 @@ labgrade.store.trial_results counts these failures, and labgrade.running.block_r
 failed.
 """
 
-from __future__ import annotations
-
 from labgrade.store.trial_results import Block
 
 

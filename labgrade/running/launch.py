@@ -6,8 +6,6 @@ sandbox, which is much faster. The gallery's trusted solutions also share one wi
 process starts in a copy of the submission's folder, or for a trusted solution in the folder itself.
 """
 
-from __future__ import annotations
-
 import compileall
 import subprocess
 from collections.abc import Mapping, Sequence

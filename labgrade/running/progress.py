@@ -1,7 +1,5 @@
 """Run a batch with a line that shows its progress."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 import time

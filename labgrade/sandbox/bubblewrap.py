@@ -1,7 +1,5 @@
 """The parts of the sandbox `bwrap` that concern bubblewrap: its options, and remedies for its errors."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from pathlib import Path

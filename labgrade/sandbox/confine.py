@@ -11,8 +11,6 @@ imports nothing of the project, which the process may not see, and little of Pyt
 user, death with the parent, Landlock (files), seccomp (system calls). If a step fails, it raises OSError.
 """
 
-from __future__ import annotations
-
 import builtins
 import errno
 import functools

@@ -1,7 +1,5 @@
 """The files that a sandbox shows: those of the system, of Python and of the lab, without solutions."""
 
-from __future__ import annotations
-
 import functools
 import glob
 import os

@@ -1,7 +1,5 @@
 """The kinds of sandbox, and the choice of one that works on this machine. `labgrade.sandbox` describes them."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

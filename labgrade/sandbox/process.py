@@ -1,7 +1,5 @@
 """A process that runs a submission: its job, its limits, and the user that it runs as."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -4,8 +4,6 @@ The grader describes the sandbox in the judge's task (labrun.check.worker.exchan
 rights, because it executes no line of the submission.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from dataclasses import asdict
 from pathlib import Path

@@ -4,8 +4,6 @@ The newest list is the one that the staff has passed last. There are two excepti
 keeps its place, and the times in a Moodle worksheet may show that it is older than another one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """Turn `regrade --file` into decisions. It names a candidate in a submission, an earlier version, or another file."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import shlex

@@ -1,7 +1,5 @@
 """The students and the submissions that follow from the inputs of a grades folder."""
 
-from __future__ import annotations
-
 import functools
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -8,8 +8,6 @@ be Monday's download, or Ada may have gone back to A. So A is the `rival`, about
 two versions of one upload differ, because then somebody has edited a download.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 from collections import defaultdict

@@ -14,8 +14,6 @@ entry that the staff has written by hand may lack the keys that only the grader 
 completes it (labgrade.results.drafts).
 """
 
-from __future__ import annotations
-
 import getpass
 import hashlib
 import json

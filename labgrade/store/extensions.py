@@ -1,7 +1,5 @@
 """The extensions that the staff has granted by decisions."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import datetime
 

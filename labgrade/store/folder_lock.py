@@ -4,8 +4,6 @@ The lock's file also tells whether the pages are behind. It has a line from a co
 written all results, and then a digest of the inputs from which they were computed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 from collections.abc import Iterator

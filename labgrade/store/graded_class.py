@@ -1,7 +1,5 @@
 """The submissions of a class, each with the results of its trials."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 from collections.abc import Iterable, Iterator, Mapping, Sequence

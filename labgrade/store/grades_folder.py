@@ -13,8 +13,6 @@ All other files are outputs, which no command reads. A command reads the inputs,
 writes a file only after those to which it refers.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """Name the submissions of a command. A further version of a known submission gets that one's name."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace

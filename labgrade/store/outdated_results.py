@@ -1,7 +1,5 @@
 """Notice that the results of a submission are outdated, because its packages or the course's tests have changed."""
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import hashlib

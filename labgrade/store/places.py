@@ -4,8 +4,6 @@ Each one has the date of the command that has added it. No file's modification t
 cloning a course changes nothing.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import time

@@ -1,7 +1,5 @@
 """Notice that the file of a folder's policy has an edit which no command has applied."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

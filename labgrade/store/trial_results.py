@@ -4,8 +4,6 @@ Only the verdicts (Tally) stay in memory, because the records of a large class n
 them again.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import traceback

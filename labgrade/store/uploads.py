@@ -1,7 +1,5 @@
 """The uploads that commands have written. Each one has a folder in `uploads/`, which never changes."""
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ Each command puts its inputs into files of their own, so these never conflict. G
 `decisions.toml`, and ignores the outputs, which the next command computes again.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from labgrade.base.scratch import replace_file

@@ -1,7 +1,5 @@
 """Add versions of submissions to a grades folder. A version is the files of one student in one download."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The lateness of a submission in Gradescope's autograder, where a file beside the submission has the dates."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from datetime import datetime

@@ -13,8 +13,6 @@ if the class list is not from the same platform.
 3. It consists of words of a student's name. If some are missing, this is a guess, which the user is asked to check.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import unicodedata

@@ -1,7 +1,5 @@
 """The result of labgrade.students.matching: which students get the score of which submission."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field

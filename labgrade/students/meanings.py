@@ -1,7 +1,5 @@
 """The staff's explanations of titles and statuses in a class list (`--column`, `--status`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 

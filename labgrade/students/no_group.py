@@ -1,7 +1,5 @@
 """The words that people and platforms write into the column Group for a student who has no group."""
 
-from __future__ import annotations
-
 import re
 
 from labgrade.base.spelling import words

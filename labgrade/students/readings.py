@@ -4,8 +4,6 @@
 readings that the class list supports best remain. If several do, the grader asks, and `assign` answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from labgrade.platforms.common import ExportName

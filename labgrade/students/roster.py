@@ -3,8 +3,6 @@
 The table is a text file in any usual encoding, with any usual separator, and may have a title above its header.
 """
 
-from __future__ import annotations
-
 import csv
 import functools
 import io

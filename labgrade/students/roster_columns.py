@@ -7,8 +7,6 @@ If the list has Name and only one of First name and Last name, Name may hold the
 appear everywhere as the class list has them.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

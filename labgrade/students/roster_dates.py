@@ -1,7 +1,5 @@
 """The delays that follow from the cells of a class list. labgrade.base.dates reads the dates."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

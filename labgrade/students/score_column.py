@@ -1,7 +1,5 @@
 """The column of a class list that takes the scores, and the scale on which they stand there."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import math

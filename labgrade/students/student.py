@@ -1,7 +1,5 @@
 """A student of the class list, and the spellings of the student's name."""
 
-from __future__ import annotations
-
 import functools
 import re
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The students of a class list, by the texts that can stand for them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import cached_property

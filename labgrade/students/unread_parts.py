@@ -1,7 +1,5 @@
 """Notice a class list that was only half read. No score is uploaded until the staff has explained the rest."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Unpack zip and tar archives into a copy, and refuse damaged, encrypted and endless archives."""
 
-from __future__ import annotations
-
 import bz2
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """File names: the facts in names from Moodle's and Canvas's exports, and names for the results of submissions."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

@@ -1,7 +1,5 @@
 """Notice that files are unchanged, without reading or unpacking them. This saves time, and changes no result."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Choose the pieces of a submission (labrun.solution.in_folder), and word the reasons why one cannot be graded."""
 
-from __future__ import annotations
-
 import contextlib
 import posixpath
 import re

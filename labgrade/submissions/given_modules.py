@@ -1,7 +1,5 @@
 """Complete the copy of a submission with the modules that an instructor's own lab gives."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Mapping
 from pathlib import Path, PurePosixPath

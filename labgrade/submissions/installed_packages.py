@@ -1,7 +1,5 @@
 """The installed packages on which a submission depends, so that it is graded again when they change."""
 
-from __future__ import annotations
-
 import functools
 import importlib.metadata
 import re

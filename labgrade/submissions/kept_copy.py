@@ -4,8 +4,6 @@ The folder may be in git, where a student's own `.gitignore` or `.gitattributes`
 these two are kept under other names.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re

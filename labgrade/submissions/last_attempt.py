@@ -4,8 +4,6 @@ A download has one attempt of each student. But if it was unpacked over another 
 `raft.py`. All other files count as one attempt, and labgrade.submissions.find_solution chooses among their solutions.
 """
 
-from __future__ import annotations
-
 import filecmp
 from collections import defaultdict
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Copy what a student handed in, within limits, and without links, devices or the files that tools leave behind."""
 
-from __future__ import annotations
-
 import errno
 import functools
 import hashlib

@@ -1,7 +1,5 @@
 """Tell the submissions on a command line from the other files that a shell's pattern has matched."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Collection, Iterable, Sequence

@@ -4,8 +4,6 @@ Each submission has the outlines of its graded files (labrun.solution.parsed_fil
 gives to students, are no evidence.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 

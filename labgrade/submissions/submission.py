@@ -9,8 +9,6 @@ unexpected error the reason names the error, and `log` has the traceback. Only a
 raised: for a full or read-only disk, or for too many open files.
 """
 
-from __future__ import annotations
-
 import os
 import traceback
 from collections.abc import Collection, Iterable, Mapping, Sequence

@@ -13,8 +13,6 @@ A copy keeps the names of its files, even `queue.py` and `random.py`. Therefore 
 with `python -P` and have the copy last on `sys.path`, so that it hides no module of Python or of the lab.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re

@@ -7,8 +7,6 @@
 An exception in the block is the check's failure.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Callable

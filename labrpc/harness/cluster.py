@@ -7,8 +7,6 @@ Clients, and servers without Kill, get no warning, because the harness ends thei
 Neither does a test that has failed.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

@@ -1,7 +1,5 @@
 """Commands as observers keep them. The solution can change a command later, so observers keep a summary of it."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from types import MemberDescriptorType

@@ -27,8 +27,6 @@ All random choices of the harness come from `random.Random(f"{seed}:network")` a
 Tests use the second one, as `cfg.rng`. Times are in seconds, unless a name contains ms.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import Any, Self, cast

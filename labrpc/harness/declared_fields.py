@@ -1,7 +1,5 @@
 """Show the fields of a message as its class declares them. On the wire, an enum is a number and a tuple is a list."""
 
-from __future__ import annotations
-
 import annotationlib
 import enum
 import typing

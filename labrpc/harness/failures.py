@@ -1,7 +1,5 @@
 """The exception with which the harness fails a test."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal
 

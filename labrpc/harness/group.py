@@ -4,8 +4,6 @@ The methods of a group name a server by its index in the group, which is the ser
 the network use the server's number in the trial. In the first group, both are the same.
 """
 
-from __future__ import annotations
-
 import functools
 import threading
 from collections.abc import Collection

@@ -4,8 +4,6 @@ The harness notes each call into the solution, so that the code that runs the tr
 (labrun.run.watchers.hang_watchdog). It need not read any stack while calls return in time.
 """
 
-from __future__ import annotations
-
 import functools
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The ends of clients, and the ends between groups."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable
 from dataclasses import dataclass
 

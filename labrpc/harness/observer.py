@@ -1,7 +1,5 @@
 """The interface through which tools such as the journal follow a trial."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Literal, Protocol
 

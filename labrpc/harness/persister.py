@@ -6,8 +6,6 @@ save, the state and the snapshot are b"". Sizes are in bytes.
 Use Save. SaveRaftState and SaveStateAndSnapshot are the methods of the lab until 2022, and work as well.
 """
 
-from __future__ import annotations
-
 import io
 import threading
 from collections.abc import Callable

@@ -12,8 +12,6 @@ A thread that sleeps, or waits for the reply to an earlier Call, ends afterwards
 are ended in clean-up (labrpc.harness.stacks.leaks).
 """
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from collections.abc import Sequence

@@ -12,8 +12,6 @@ The modules that pytest loads in every project import this one inside their func
 its own.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The kinds of runs that --check makes, and what it runs them on."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Tell a student whose Python is newer than the course's which version grades, and which lines it cannot parse."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

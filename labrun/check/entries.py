@@ -3,8 +3,6 @@
 The list has a group of entries for each mistake. Its first entry gets a report, which mentions the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from functools import partial

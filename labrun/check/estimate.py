@@ -1,7 +1,5 @@
 """Estimate the points that a handout's policy gives, with the grader's scoring and the trials that have run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Literal, get_args

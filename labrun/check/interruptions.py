@@ -1,7 +1,5 @@
 """The events that end a check early: a signal, or a change of a file on which the results depend."""
 
-from __future__ import annotations
-
 import contextlib
 import signal
 import stat

@@ -1,7 +1,5 @@
 """A job is a few trials, or a hunt: an ordinary session of pytest in a worker (labrun.check.worker)."""
 
-from __future__ import annotations
-
 import signal
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The results of --check for --junitxml: a case for each failure and wrong step, and one for the verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

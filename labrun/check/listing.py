@@ -13,8 +13,6 @@ The words come from these attributes of the entry:
     finding.found_by  "python" for a warning from the module `warnings`, such as labgob's
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The output while --check runs: the lines of the checklist as they end, and each mistake when it is found."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections import Counter

@@ -9,8 +9,6 @@ options, and stay stored until they have passed. A failure of this very code mus
 MIN_PASSES times, because one pass may be luck. For older code, the newest seed of each message stands for the others.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -10,8 +10,6 @@ A result says only what has run, so nothing can be printed from it as if it had 
 line to the file. So a run that is killed loses nothing, and several runs can share the store.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import os

@@ -4,8 +4,6 @@ The store keeps no entry, because the cause may lie outside the solution and be 
 entry's trial instead.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple, get_args

@@ -1,7 +1,5 @@
 """The selected tests of --check, by their parts, and the files on which their results depend."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import hashlib

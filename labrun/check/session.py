@@ -1,7 +1,5 @@
 """The pytest plugin of --check. pytest selects the tests as usual, and the check runs in their place."""
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import math

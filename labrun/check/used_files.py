@@ -9,8 +9,6 @@ ask whether it exists, or read it through a library in C. A file that the trials
 is not watched. It counts as unchanged if it is as they found it, or as a check left it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import secrets

@@ -4,8 +4,6 @@ Starting Python, importing pytest and instrumenting a solution take longer than 
 finished a job in virtual time gets the next one.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import json

@@ -10,8 +10,6 @@
 The detectors are imported when they are needed, because passing trials do without them.
 """
 
-from __future__ import annotations
-
 import traceback
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Tell whether a rerun has repeated a run, and if not, where the two went apart."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ An excerpt keeps three promises, however few of its statements fit onto a screen
 3. A statement that has not run never looks as if it had. It is marked as skipped, or left out if the lab cannot tell.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

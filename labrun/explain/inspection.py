@@ -3,8 +3,6 @@
 A mistake may take hundreds of trials to fail a test, but its wrong step is in the recording of the first one.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from labrpc.harness.wording import shown

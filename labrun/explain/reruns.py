@@ -3,8 +3,6 @@
 Recording takes time, so a rerun records only the seconds and the pieces of the solution that can explain the failure.
 """
 
-from __future__ import annotations
-
 import traceback
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """Make findings and facts fit for a record. They quote a solution's values and lines, which may contain anything."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

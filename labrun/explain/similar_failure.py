@@ -1,7 +1,5 @@
 """Repeat a failure of real time in virtual time, where no busy machine can cause it, and where it can be recorded."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Turn live findings, which refer to a trial's journal and recording, into stored ones, which have only text."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

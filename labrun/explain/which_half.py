@@ -4,8 +4,6 @@ The test runs again in virtual time, once for each of the user's pieces, with th
 Other code makes another schedule, so each combination runs with several seeds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 from labrpc.harness.wording import joined

@@ -1,7 +1,5 @@
 """Intercept the calls with which a solution starts a debugger: `breakpoint()`, `pdb.set_trace()` and their kin."""
 
-from __future__ import annotations
-
 import bdb
 import cmd
 import code

@@ -10,8 +10,6 @@ A debugging log can have gigabytes, so the copy of a long file begins empty. Onl
 as a database, is always copied in full.
 """
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import math

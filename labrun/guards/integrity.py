@@ -4,8 +4,6 @@ SavedAttributes has the functions, classes, methods and constants of some module
 every assignment to them, but it does not protect against code that also changes this module.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain

@@ -10,8 +10,6 @@ under a discarded wrapper, but pytest still needs that file. So the solution get
 A line belongs to the server in whose method it was printed (labrpc.harness.stacks.threads.server_at).
 """
 
-from __future__ import annotations
-
 import io
 import os
 import sys

@@ -3,8 +3,6 @@
 A Raft with one line of debug output for each request prints hundreds of megabytes in a long test.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import threading

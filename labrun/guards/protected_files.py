@@ -9,8 +9,6 @@ files. They do not see the folders that a hidden run has made, except those from
 a file of more than 1 MB begins empty, unless it is a database or is opened with `r+`.
 """
 
-from __future__ import annotations
-
 import builtins
 import dbm
 import functools

@@ -1,7 +1,5 @@
 """Fail a test whose solution makes a call that would end or stop the whole run."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

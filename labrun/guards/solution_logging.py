@@ -7,8 +7,6 @@ each trial, so its loggers would collect one more handler each time.
 A hidden run stays out of pytest's handlers. It still formats each line, or it would take another course.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import logging

@@ -4,8 +4,6 @@ Both come from watching the solution run, so they work for any protocol and any 
 and perhaps whether a field of its request is empty, as in "AppendEntries without Entries".
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """The length of a hunt. pytest loads this module in every project, to parse `--hunt`."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Only a walk's first run decides which lines it has. Each later run executes the code that the report prints.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import inspect

@@ -4,8 +4,6 @@
 such as KeyboardInterrupt.
 """
 
-from __future__ import annotations
-
 import functools
 import time
 from collections.abc import Sequence

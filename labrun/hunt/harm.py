@@ -5,8 +5,6 @@ that name this rule go on until a solution that breaks it does harm, so the hunt
 other endings instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from itertools import islice

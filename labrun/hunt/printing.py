@@ -10,8 +10,6 @@
 The body of a walk has the steps that it has taken. The body of a written scenario is copied from its function.
 """
 
-from __future__ import annotations
-
 import ast
 import inspect
 import textwrap

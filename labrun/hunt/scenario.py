@@ -1,7 +1,5 @@
 """A scenario of a hunt (labrun.hunt), as the data that a process can store or pass on."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import msgspec

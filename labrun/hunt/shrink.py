@@ -14,8 +14,6 @@ Limits: the result is a local minimum at best. "The same failure" means the same
 message apart from its numbers. So shrinking can slip from one mistake to another with the same message.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Container, Iterator

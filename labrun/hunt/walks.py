@@ -7,8 +7,6 @@ A walk knows no mistake. To find more, add a general kind of step, never a step 
 mistakes that you have not seen.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from abc import ABC, abstractmethod

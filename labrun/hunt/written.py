@@ -19,8 +19,6 @@ A *sweep* is a function with further arguments, which runs once for each of its 
 the arguments in braces.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field

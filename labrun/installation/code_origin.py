@@ -4,8 +4,6 @@ The answers are the same in a checkout and in an installed wheel, where the lab'
 Importing this module imports labsim, so code that runs in other projects imports it only when it is needed.
 """
 
-from __future__ import annotations
-
 import functools
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The number of cores that this process can keep busy, also in a container with a quota of CPU time."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The folders of this copy of the lab: a checkout, a handout or an installed wheel."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 Handouts, sandboxes, the lab's version and the checks of a solution all derive their files from this module.
 """
 
-from __future__ import annotations
-
 import functools
 import importlib.util
 from pathlib import Path

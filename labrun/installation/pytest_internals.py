@@ -1,7 +1,5 @@
 """All uses of the private modules of pytest and its plugins, and of their names that begin with `_`."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import sys

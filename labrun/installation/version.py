@@ -1,7 +1,5 @@
 """The versions of the lab and of Python, and digests of solutions, for records."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import json

@@ -4,8 +4,6 @@ A lab has two places: its package for students, and its folder here. That folder
 names the lab's `tools`. All other code knows the lab only through these two. `policies/` has its built-in policies.
 """
 
-from __future__ import annotations
-
 import importlib
 from collections.abc import Iterable, Mapping
 from pathlib import Path

@@ -4,8 +4,6 @@ The defaults know no protocol, so an instructor's own lab (labrun.labs.own) need
 Descriptions contain only data, because pytest reads them in every project of its environment.
 """
 
-from __future__ import annotations
-
 import posixpath
 from dataclasses import dataclass, field
 from pathlib import Path

@@ -1,7 +1,5 @@
 """An instructor's own lab: a folder whose `lab.toml` has a table [lab] (docs/own-lab.md). Reading it runs no code."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

@@ -1,7 +1,5 @@
 """The tools that check, explain and show the trials of a lab."""
 
-from __future__ import annotations
-
 import functools
 import pkgutil
 from collections.abc import Callable, Sequence

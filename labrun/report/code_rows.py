@@ -6,8 +6,6 @@
 235 |     reply.VoteGranted = True  # not run
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Write the files of `--report DIR`. The docstring of labrun.report has their formats."""
 
-from __future__ import annotations
-
 import datetime
 import json
 import platform

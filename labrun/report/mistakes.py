@@ -9,8 +9,6 @@ A wrong result and a hang are different facts, so only a proof joins them.
 `likeness` decides this for two occurrences. The groups only choose what to show: verdicts and points count all trials.
 """
 
-from __future__ import annotations
-
 import enum
 import functools
 import re

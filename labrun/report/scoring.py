@@ -8,8 +8,6 @@ The grader, the autograder, the GitHub workflow and --check all score with a `Po
 stored settings. A field of `Scoring` gets the policy's key of the same name, so a new key applies to all four.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, Literal, NamedTuple

@@ -6,8 +6,6 @@ only long values are shortened. The other parts are added as far as they fit, in
 If virtual time has failed like a trial on real threads, the report is about the trial in virtual time alone.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Commands and code stay on one line, so that they can be pasted. Scripts expect o
 wrap only if the output goes to a terminal.
 """
 
-from __future__ import annotations
-
 import copy
 import re
 import textwrap

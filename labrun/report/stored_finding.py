@@ -3,8 +3,6 @@
 labrun.explain.stored_form makes it from a live Finding (labwatch.findings.finding).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Literal

@@ -1,7 +1,5 @@
 """Count the verdicts of trials, for the terminal, --check and the grader."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The table and the list of failures that summarise many trials."""
 
-from __future__ import annotations
-
 import statistics
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

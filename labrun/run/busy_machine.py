@@ -8,8 +8,6 @@ way, and nothing shows that the solution would fail on a quiet machine, too, or 
 Even then, the item's runner lets the failure stand if the test fails in the same way in virtual time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Turn a trial's error, places and warnings into parts of the Evidence that the detectors read (labwatch.findings)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from itertools import islice

@@ -13,8 +13,6 @@ each a new sequence number.
 Many threads that each pause can send as much as one that does not. The message tells the two apart.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, field

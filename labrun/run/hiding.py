@@ -1,7 +1,5 @@
 """Hide a run of a solution from the user."""
 
-from __future__ import annotations
-
 import os
 import threading
 import warnings

@@ -4,8 +4,6 @@ The solution is loaded when the test creates its servers, and removed afterwards
 `random` depend on the trial's seed. A solution that changes the harness fails, and the harness is restored.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import random

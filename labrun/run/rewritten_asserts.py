@@ -3,8 +3,6 @@
 pytest rewrites the asserts of a test module when it imports the module. A world executes the file again.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Collection
 from pathlib import Path

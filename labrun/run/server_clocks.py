@@ -9,8 +9,6 @@ clock, because a service may compare a time from its Raft with its own. The harn
 only the waits of the Raft, so that a service's handlers still wait after an election, as if they woke up late.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from types import FrameType

@@ -3,8 +3,6 @@
 The whole trial may run in one world, or each server in a world of its own (labrun.run.isolated).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path

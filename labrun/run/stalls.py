@@ -19,8 +19,6 @@ A line is named by its function and its text, so a saved test still finds it aft
 line is no scheduling point, so counting the lines does not change a run. A recording must repeat the same stalls.
 """
 
-from __future__ import annotations
-
 import contextlib
 import inspect
 import linecache

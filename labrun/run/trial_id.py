@@ -6,8 +6,6 @@ selected test has, usually just the function. Records, tables and policies use t
 and its seed is the run's first seed plus this number.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection

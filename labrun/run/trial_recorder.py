@@ -1,7 +1,5 @@
 """Connect a Recorder (labwatch.state) to a simulated world."""
 
-from __future__ import annotations
-
 import ast
 import functools
 from collections.abc import Callable, Container, Mapping

@@ -1,7 +1,5 @@
 """The result of one run of a trial: its error, journal and recording. Reports and explanations read it."""
 
-from __future__ import annotations
-
 import functools
 import traceback
 from collections.abc import Container, Sequence

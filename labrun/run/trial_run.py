@@ -6,8 +6,6 @@
 A caller that must reach the trial while it runs, such as pytest's item, uses the TrialRun from `new_run` itself.
 """
 
-from __future__ import annotations
-
 import pkgutil
 import warnings
 from abc import ABC, abstractmethod

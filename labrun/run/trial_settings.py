@@ -6,8 +6,6 @@
 A seed names random streams. Give each purpose its own stream, so that a new random choice does not affect the others.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass, field

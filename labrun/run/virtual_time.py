@@ -9,8 +9,6 @@ when the test calls `make_config`. If the settings have a `window`, `_recorded` 
 The *base* is the piece on which the others build: the Raft below a service.
 """
 
-from __future__ import annotations
-
 import functools
 import json
 import os

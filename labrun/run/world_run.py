@@ -1,7 +1,5 @@
 """The base of the trials whose test and harness run in a simulated world: in virtual time, or with isolated servers."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Find absolute paths in a solution's source. A grader's sandbox lacks most folders, and some kinds close /tmp."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -6,8 +6,6 @@ A wrong step is dismissed at the comment's line. A rule judges messages, which h
 whole solution.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import io

@@ -9,8 +9,6 @@ as a folder of any name, or without one, and the package P is the lab's. So, whi
 - A module has the source with which the run began (labrun.solution.pinned_files).
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import os

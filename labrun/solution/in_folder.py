@@ -9,8 +9,6 @@
 If several candidates remain, a person must choose.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import itertools

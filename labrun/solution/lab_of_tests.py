@@ -5,8 +5,6 @@ So a file states that it means the project's lab by importing the lab's package.
 once for the whole file, and `notes_on_file` tells the user if they overrule a marker.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 import sys

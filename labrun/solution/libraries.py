@@ -4,8 +4,6 @@ The solution is executed again for each trial. A library that stayed would get o
 A library with such state can be recognized: while it is imported, it registers a function with `atexit` that cleans up.
 """
 
-from __future__ import annotations
-
 import atexit
 import sys
 from collections.abc import Callable, Collection, Iterator

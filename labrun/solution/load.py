@@ -6,8 +6,6 @@ that of the lab's package. `labrun.solution.imports` says how it imports its own
 to a solution.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import os

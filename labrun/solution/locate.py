@@ -10,8 +10,6 @@ PATH is one of these:
 `find` looks at files only, and raises SolutionError.
 """
 
-from __future__ import annotations
-
 import difflib
 import functools
 import os

@@ -4,8 +4,6 @@ Nothing is executed, so a file whose name a program computes is not found. `labg
 files, and so shows whether one is missing.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import os

@@ -7,8 +7,6 @@ only when lab tests are to run, and `release` before a later session in the same
 Courses and students may have modules with the name of a later lab's package. They keep it (`own_packages`, `hidden`).
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

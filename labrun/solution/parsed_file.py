@@ -1,7 +1,5 @@
 """The facts about a student's Python file that parsing reveals. Nothing is executed."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import hashlib
@@ -62,7 +60,7 @@ class ParsedFile:
         whole, nodes = hashlib.sha256(), 0
         while todo:
             node = todo.pop()
-            children = [child for child in ast.iter_child_nodes(node) if not _is_text(child)]
+            children = [child for child in ast.iter_child_nodes(node) if not _is_boilerplate(child)]
             number = node.value if isinstance(node, ast.Constant) and not isinstance(node.value, str | bytes) else ""
             whole.update(f"{type(node).__name__} {number} {len(children)}\n".encode())
             todo += children
@@ -93,11 +91,14 @@ def encoding_problem(code: bytes) -> str:
     return f"has NUL bytes in line {line}, as a crash or a full disk leaves them: remove them, or restore the file"
 
 
-def _is_text(node: ast.AST) -> bool:
-    """Whether a node is a docstring, or a skeleton's advice for an editor's Run button, which older skeletons lack."""
+def _is_boilerplate(node: ast.AST) -> bool:
+    """Whether a node is one in which the skeletons of two releases differ, although no student has worked on them."""
     match node:
-        case ast.Expr(ast.Constant()):
+        case ast.Expr(ast.Constant()):  # a docstring
             return True
+        case ast.ImportFrom("__future__"):  # until 2.0
+            return True
+        # The advice for an editor's Run button, which the first skeletons lack.
         case ast.If(ast.Compare(ast.Name("__name__")), [ast.Raise(ast.Call(ast.Name("SystemExit"), [ast.Constant()]))]):
             return True
     return False

@@ -4,8 +4,6 @@ A pinned file keeps its path, so tracebacks, debuggers and coverage name the use
 solution's source reads it through this module or through `linecache`, and never from the disk.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import linecache

@@ -9,8 +9,6 @@ Many shared variables are harmless: a counter that is only printed, a default `[
 *used* if its changes may affect a server. Only these are worth naming while nothing suggests that sharing matters.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The solutions that one trial runs: one for each piece of its lab."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace

@@ -5,8 +5,6 @@ only modules and classes that consist of constants, and whose functions assign n
 It does not follow a class or a library through a local variable, and knows nothing of files.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parse TOML within limits, because tomllib recurses for nested values, and needs quadratic time for a dotted key."""
 
-from __future__ import annotations
-
 import tomllib
 from typing import Any
 

@@ -5,8 +5,6 @@ Each world executes its program's modules again. Much of that time would go into
 (with `from __future__ import annotations`, all of them).
 """
 
-from __future__ import annotations
-
 import annotationlib
 import ast
 import dataclasses

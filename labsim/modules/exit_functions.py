@@ -6,8 +6,6 @@ So `join` returns at once, and any other wait ends the function. Hidden runs and
 `atexit` functions.
 """
 
-from __future__ import annotations
-
 import atexit
 import weakref
 from collections.abc import Callable, Iterator

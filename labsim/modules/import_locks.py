@@ -1,7 +1,5 @@
 """The locks that keep a world's threads from using a module which another thread is still executing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

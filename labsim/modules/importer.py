@@ -23,8 +23,6 @@ A builtin that a library adds, as `gettext.install` does, exists only once the p
 real threads, in contrast, changes to `builtins` apply at once, and last for all later trials.
 """
 
-from __future__ import annotations
-
 import _imp
 import builtins
 import functools

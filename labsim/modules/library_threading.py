@@ -7,8 +7,6 @@ These locks are no scheduling points while they are free. A library keeps its ca
 number of its acquires must not change the course of a run.
 """
 
-from __future__ import annotations
-
 import _thread
 import functools
 import importlib.util

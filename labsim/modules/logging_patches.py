@@ -11,8 +11,6 @@ A loop that polls a field and only logs would then never let another thread run.
 logging gets its scheduling points back for the rest of the world.
 """
 
-from __future__ import annotations
-
 import atexit
 import logging
 import time

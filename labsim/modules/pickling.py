@@ -4,8 +4,6 @@ pickle looks for a class in `sys.modules`, finds the process's own, and refuses 
 classes themselves.
 """
 
-from __future__ import annotations
-
 import sys
 from types import FrameType, ModuleType
 from typing import Any, NamedTuple

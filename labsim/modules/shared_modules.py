@@ -11,8 +11,6 @@ The next world executes all shared modules again if a program has assigned to on
 if one of them has a class, base class or function from a module that is not shared.
 """
 
-from __future__ import annotations
-
 import builtins
 import operator
 import sys

@@ -3,8 +3,6 @@
 A program must not notice the patches, even if it uses private names of the library.
 """
 
-from __future__ import annotations
-
 import _thread
 import sys
 from types import FunctionType, MethodType, SimpleNamespace

@@ -1,7 +1,5 @@
 """`time.sleep`, clocks and `datetime` in virtual time."""
 
-from __future__ import annotations
-
 import datetime
 import os
 import sys

@@ -9,8 +9,6 @@ real use of them fails the world with an Unsupported error that names the line.
   outside the world still reach the original functions.
 """
 
-from __future__ import annotations
-
 import functools
 import os
 import signal

@@ -3,8 +3,6 @@
 Two accesses race if at least one of them is a write, and neither happens before the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from types import CodeType
 from typing import Any

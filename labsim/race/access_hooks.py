@@ -5,8 +5,6 @@ race detector, and returns the object that the code is about to use. Each access
 thread may run before it.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable

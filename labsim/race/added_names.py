@@ -4,8 +4,6 @@ Hooks become builtins of the world, so `globals()` does not have them. Temporary
 gets its own `locals`, `vars` and `dir`, which leave them out.
 """
 
-from __future__ import annotations
-
 import builtins
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Read the attributes of a program's objects without running any code of the program."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterable, Mapping
 from types import GetSetDescriptorType, MemberDescriptorType

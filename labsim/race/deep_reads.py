@@ -7,8 +7,6 @@ gets the reads of its block when a thread next accesses it (`Variables.catch_up`
 A block belongs to its elements, and not to a list: slices and copies of the log use the blocks of the log.
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable, Iterator
 from enum import Enum, auto

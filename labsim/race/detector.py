@@ -12,8 +12,6 @@ The detector does not see what `exec`, extension modules and modules outside of 
 objects, nor comparisons of whole containers.
 """
 
-from __future__ import annotations
-
 import linecache
 import re
 import sys

@@ -1,7 +1,5 @@
 """Which variables of a source file functions share: the variables of a function that inner functions use, too."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator
 from itertools import chain

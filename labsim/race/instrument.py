@@ -25,8 +25,6 @@ lookups of `mu` in `with self.mu:` and of `f` in `self.f()` are not recorded, be
 change.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import deque
 from types import CodeType

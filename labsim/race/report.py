@@ -1,7 +1,5 @@
 """Reports of data races: the two accesses, other races of the same line, and advice."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

@@ -6,8 +6,6 @@ for its length and order. A dict, a set or a deque is one variable.
 The variables of an object are forgotten when the object dies, because a new object may get its address.
 """
 
-from __future__ import annotations
-
 import sys
 import weakref
 from collections import deque

@@ -15,8 +15,6 @@ A textbook's vector clock has a number for each thread. A lab test starts thousa
 same time, so this one has a number for each chain: a sequence of releases, each of which happens before the next.
 """
 
-from __future__ import annotations
-
 import sys
 
 VectorClock = dict[int, int]

@@ -25,8 +25,6 @@ preemption. `left` is the number of events left in the current stretch, and `str
 When a trace is kept, each stretch is one event long, so that each event is recorded. The choices stay the same.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections.abc import Callable, Iterator, Sequence

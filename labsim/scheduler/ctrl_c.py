@@ -9,8 +9,6 @@ A second Ctrl-C is raised in the program's code if the first has not ended the w
 prompt, where it has a meaning of its own. If the process already has its own handler for SIGINT, that remains.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Creating and ending a greenlet costs more than the life of a short thread, and a
 idle greenlet refers to nothing of the world that it has served.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NoReturn, cast
 

@@ -7,8 +7,6 @@ Nothing is recorded when a call begins or ends, so calls cost nothing. A Patienc
 next. A later call therefore has another frame, and cannot be mistaken for the same one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import FrameType
 

@@ -1,7 +1,5 @@
 """Change parts of CPython for which it has no public interface."""
 
-from __future__ import annotations
-
 import ctypes
 import gc
 import sys

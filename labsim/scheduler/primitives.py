@@ -11,8 +11,6 @@ Conditions, events, semaphores, barriers, queues, timers and pools are the stand
 Each world has subclasses of its own, with its scheduler as a class attribute, so `threading.Lock()` needs no argument.
 """
 
-from __future__ import annotations
-
 import _thread
 from collections import deque
 from threading import TIMEOUT_MAX

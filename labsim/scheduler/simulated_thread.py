@@ -1,7 +1,5 @@
 """The state of one simulated thread."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from types import FrameType

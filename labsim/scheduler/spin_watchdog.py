@@ -12,8 +12,6 @@ to the scheduler just then: the world has failed. But no Interrupt may arrive af
 So the watchdog calls `interrupt_repeatedly` under a lock, and `watched` takes this lock before it returns.
 """
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import threading

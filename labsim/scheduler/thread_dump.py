@@ -1,7 +1,5 @@
 """Where simulated threads are in the program. Frames of labsim and of libraries are left out."""
 
-from __future__ import annotations
-
 import linecache
 import os
 import sys

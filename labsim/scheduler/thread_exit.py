@@ -28,8 +28,6 @@ here:
 Trace functions written in Python would be hit, too, and CPython removes those that raise; `untraced` keeps them out.
 """
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from collections.abc import Callable, Iterator

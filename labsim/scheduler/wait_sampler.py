@@ -4,8 +4,6 @@ It samples only while no thread can run, so the observer never sees a thread in 
 same choices as the plain Scheduler, which stays free of this bookkeeping. It also counts the wake-ups.
 """
 
-from __future__ import annotations
-
 import math
 import sys
 from collections import Counter

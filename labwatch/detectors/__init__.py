@@ -1,7 +1,5 @@
 """The detectors that know no protocol. A lab puts them among its own ones, and a lab without any gets DETECTORS."""
 
-from __future__ import annotations
-
 from labwatch.detectors import (
     circumstances,
     exceptions,

@@ -1,7 +1,5 @@
 """Circumstances of a run in which some observations mean nothing. The run reports them in its own words."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from itertools import islice

@@ -1,7 +1,5 @@
 """Explain an exception: its chain of calls, the values in the calls that matter, and the state of its server."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator, Sequence

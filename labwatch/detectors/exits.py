@@ -1,7 +1,5 @@
 """Detect a thread that `sys.exit` has ended. Go's os.Exit ends the program, but Python goes on silently."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 

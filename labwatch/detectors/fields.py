@@ -1,7 +1,5 @@
 """Detectors that read the recorded fields, whatever they mean."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from itertools import islice

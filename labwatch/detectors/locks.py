@@ -1,7 +1,5 @@
 """Detectors of threads that keep a lock while they wait, and of the handlers that are slow for it."""
 
-from __future__ import annotations
-
 import ast
 import linecache
 from collections import defaultdict

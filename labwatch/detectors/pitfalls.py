@@ -1,7 +1,5 @@
 """Detectors of Python pitfalls: patterns (labwatch.source.code_patterns) whose effect the trial shows."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

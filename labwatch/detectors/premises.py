@@ -1,7 +1,5 @@
 """The facts on which the words of a question may rest (`Finding.rests_on`), in any protocol."""
 
-from __future__ import annotations
-
 from labwatch.findings.examined_model import AnyModel
 
 

@@ -3,8 +3,6 @@
 Such an object does not know which thread will release it. But the source may show that only one thread can.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator, Sequence
 from itertools import pairwise

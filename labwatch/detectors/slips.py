@@ -9,8 +9,6 @@ failure except a data race. In virtual time, only lines that have run count. The
 the thread may get a wrong value in any round, so the report begins with it.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Detectors of a server's loop that waits for a Call, so that the server sends too little meanwhile."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Limits, periods and phrases about waiting threads, for `locks`, `waiting_loops` and the labs' stages."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace

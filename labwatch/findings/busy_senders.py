@@ -1,7 +1,5 @@
 """The facts behind too many RPCs: the lines that sent them or started their threads, and the conditions."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import zip_longest

@@ -4,8 +4,6 @@ Each function in SOURCES looks for one kind of fact. Their order is the order of
 the first few.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from itertools import islice

@@ -7,8 +7,6 @@
 The answers come from the traces of one visit, from a whole recording, or from the source alone.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Container, Iterable, Mapping, Sequence
 

@@ -6,8 +6,6 @@
 A detector runs only when `link` reads its findings, so one whose findings would be mere consequences costs no time.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """All that a run knows about a trial, for the detectors."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from dataclasses import dataclass

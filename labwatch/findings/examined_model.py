@@ -8,8 +8,6 @@
 A lab derives its own model from ExaminedModel, and overrides the methods that depend on its protocol.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import math

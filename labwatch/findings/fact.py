@@ -1,7 +1,5 @@
 """A fact, and the lines in which the chosen facts are shown."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -12,8 +12,6 @@ A lab runs its detectors with causes before their effects, and a diagnosis runs 
 `explains` the kinds and families that follow from it, and a later one of these is left out.
 """
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 import sys

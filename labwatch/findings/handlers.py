@@ -4,8 +4,6 @@ A handler may leave its work to another thread, such as an event loop, and wait 
 this work are the handler's *delegates*.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

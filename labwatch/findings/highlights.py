@@ -13,8 +13,6 @@ helper that a condition calls. A line that has never run stands for the last lin
 The report shows the first MAX_FUNCTIONS functions with such a line. The marks of each come from one visit.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator, Sequence
 from typing import Any, Literal, NamedTuple

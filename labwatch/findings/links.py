@@ -19,8 +19,6 @@ Only the failure's own exception and the origin of its bad value (labwatch.findi
 needed stalls (labwatch.findings.stalls) are context, and follow the first of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 
 from labwatch import journal as j

@@ -3,8 +3,6 @@
 The most telling facts and functions come first, because a report shows only a few.
 """
 
-from __future__ import annotations
-
 import ast
 import itertools
 import math

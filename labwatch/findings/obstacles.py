@@ -1,7 +1,5 @@
 """Explain why something has not happened: find the condition that has kept a server from some lines."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace

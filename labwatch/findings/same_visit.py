@@ -1,7 +1,5 @@
 """Match the facts in one function to one visit, so that an excerpt never mixes two calls, or two rounds of a loop."""
 
-from __future__ import annotations
-
 import ast
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Follow a wrong value one step back, to the line that built a message."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from typing import Any

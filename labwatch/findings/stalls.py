@@ -4,8 +4,6 @@ A trial may have hundreds of stalls, and most are harmless. So the report has on
 failure vanishes without the stalls, and it remains without those at some other lines.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """An index of a recording: each owner's changes and decisions, and the facts that describe them."""
 
-from __future__ import annotations
-
 import functools
 import math
 import re

@@ -1,7 +1,5 @@
 """The values that a variable of one owner had in a recording, and the transitions that changed them."""
 
-from __future__ import annotations
-
 import functools
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Sequence

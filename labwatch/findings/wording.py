@@ -1,7 +1,5 @@
 """Put a finding into words: its sentence, the functions to look at, and the code of its lines."""
 
-from __future__ import annotations
-
 import linecache
 from collections.abc import Container, Iterable
 from dataclasses import replace

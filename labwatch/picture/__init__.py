@@ -25,8 +25,6 @@ The lab's Narrator (labwatch.views.narrator) supplies roles, logs and the words 
 picture.html and loader.js, and compressed, of picture.css and the joined SCRIPTS. There is no build step.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import html

@@ -3,8 +3,6 @@
 Each server has a lane, and all clients share one more. The lab's Narrator describes messages and roles.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Sequence

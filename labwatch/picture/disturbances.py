@@ -1,7 +1,5 @@
 """The messages that a scenario has held or dropped, for disturbances.js. Times are in microseconds."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

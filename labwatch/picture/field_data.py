@@ -14,8 +14,6 @@
 Equal values have one place, so an entry is stored once for all servers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 

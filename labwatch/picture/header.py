@@ -1,7 +1,5 @@
 """The header of a journal, as a picture reads it (schema: labwatch.journal). Times are in seconds."""
 
-from __future__ import annotations
-
 from typing import Any, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """The clients' operations and the shards' moves, with the messages and marks that make up their ways."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -4,8 +4,6 @@ The events say what the test has done. Their effects are those in labrpc.harness
 server to both sides of a partition.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence

@@ -4,8 +4,6 @@ The recorder follows only the solution's code, so a stand-in reports its log to 
 index, and the page shows it as it shows the log of a solution's Raft.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 from collections.abc import Iterator, Sequence

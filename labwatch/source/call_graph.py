@@ -7,8 +7,6 @@
 Each result is a Line, whose `function` is a method or a top-level function. Methods of the same name count as one.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import defaultdict
 from typing import NamedTuple

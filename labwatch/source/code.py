@@ -1,7 +1,5 @@
 """Find in a solution's source the fields that a recorded line uses, and the conditions before the line."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Collection, Iterator
 from itertools import pairwise

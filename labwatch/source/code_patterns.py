@@ -4,8 +4,6 @@ Each search yields only lines that have run, or without a recording lines that m
 may be harmless where it stands, so a diagnosis combines it with its effect in the trial.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 

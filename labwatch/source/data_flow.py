@@ -1,7 +1,5 @@
 """Follow values through a solution's source: from a name to its assignments, and from a parameter to its argument."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator, Sequence
 

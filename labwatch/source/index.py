@@ -9,8 +9,6 @@ A search leaves out dead code (labwatch.source.liveness), unless it finds nothin
 no line matches.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import os

@@ -1,7 +1,5 @@
 """A line of a solution, and the observations that refer to lines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

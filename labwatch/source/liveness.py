@@ -3,8 +3,6 @@
 Functions are found by their names, so all functions of one name are used or unused together.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import Counter, defaultdict
 from collections.abc import Sequence

@@ -8,8 +8,6 @@
 Each `if` has the line of its case. The result is only read, and never executed.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 

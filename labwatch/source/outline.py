@@ -3,8 +3,6 @@
 An outline has the source as it is written, unlike the index, which turns each `match` into an `if`.
 """
 
-from __future__ import annotations
-
 import ast
 import linecache
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Find lines that have never run, and where the threads have turned away from them."""
 
-from __future__ import annotations
-
 import ast
 
 from labwatch.source.code import Code

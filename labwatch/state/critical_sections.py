@@ -4,8 +4,6 @@ A section ends when the thread that acquired a lock releases it. So a lock that 
 Condition, has no sections. Of nested sections, the outermost one counts for a change.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Read a solution's objects without running its code: no property, `__iter__`, `__eq__`, `__hash__` or `__repr__`."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from enum import Enum

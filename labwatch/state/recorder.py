@@ -9,8 +9,6 @@
 The recorder runs in the solution's threads, of which only one runs at a time. It takes no lock of the world.
 """
 
-from __future__ import annotations
-
 import functools
 import inspect
 import math

@@ -8,8 +8,6 @@ Each call of a function, and each round of a loop, has a flag for each statement
 variables, so they vanish with their frame unless the recorder keeps them for an event of that visit.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable, Container, Iterable, Iterator
 from types import FrameType

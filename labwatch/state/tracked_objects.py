@@ -7,8 +7,6 @@ No hook sees a change that a library makes, or a call such as `add(x)` after `ad
 these changes afterwards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import compress, count

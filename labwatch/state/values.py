@@ -5,8 +5,6 @@ container a subclass of these that differs only in its text. An object of the so
 else, such as a lock, is Opaque. No copy ever changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sized
 from dataclasses import dataclass
 from typing import Any

@@ -8,8 +8,6 @@ Times cannot tell visits apart, because several threads may run one function in 
 own numbers, so a repetition of a trial gets the same ones even if it instruments other files.
 """
 
-from __future__ import annotations
-
 import ast
 import itertools
 import sys

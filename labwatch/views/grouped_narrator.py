@@ -1,7 +1,5 @@
 """The narrator for a trial with clients or with several groups of servers, made from one that knows one group."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Sequence

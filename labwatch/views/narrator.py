@@ -4,8 +4,6 @@ A Narrator knows no protocol: it names methods and lists fields. A lab that know
 class in its `Lab` record.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple

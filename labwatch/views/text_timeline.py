@@ -27,8 +27,6 @@ than NARROW characters, each server has only its bar, and the text is at the rig
 Text of a submission is shortened and escaped.
 """
 
-from __future__ import annotations
-
 import re
 import textwrap
 import unicodedata

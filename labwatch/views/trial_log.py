@@ -1,7 +1,5 @@
 """Shorten a trial's log (`Trial.events` of the harness), so that it fits on a screen with the failure."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -8,8 +8,6 @@ A name is a field of a server, a service or a client, or a dotted path into its 
 `peers.match` matches `peers[1].match` and `peers[2].match`. A key that is a string may be named like an attribute.
 """
 
-from __future__ import annotations
-
 import difflib
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

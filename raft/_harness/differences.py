@@ -1,7 +1,5 @@
 """Shorten long values in the message of a failure, so that the part in which they differ remains."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The solution's Raft as a test uses it: the harness checks its answers, and shows them to the observer."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any
 

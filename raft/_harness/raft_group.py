@@ -1,7 +1,5 @@
 """A group of servers that are Rafts, or contain one: how a test calls the Rafts."""
 
-from __future__ import annotations
-
 from typing import cast
 
 from labrpc.harness.group import Group

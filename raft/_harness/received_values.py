@@ -1,7 +1,5 @@
 """Read the values that a Raft hands to the harness. A server process uses the same code, so both reach one verdict."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raft.api import ApplyMsg

@@ -4,8 +4,6 @@ A service receives the messages that its Raft puts on applyCh. All services comp
 part 2D they make snapshots. The lab's tests ask here which servers have applied a command.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import io

@@ -1,7 +1,5 @@
 """Kill for a Raft that has none. The course's current pages have no Kill, because their tester ends a process."""
 
-from __future__ import annotations
-
 import functools
 import threading
 from typing import Any

@@ -1,7 +1,5 @@
 """A client of the controller as a test uses it, and its operations."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import math

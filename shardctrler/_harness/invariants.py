@@ -3,8 +3,6 @@
 Each violation is a proof, whichever configurations the clients have asked for. Operations with equal times overlap.
 """
 
-from __future__ import annotations
-
 import bisect
 import itertools
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Your clerk starts here: the client of your shard controller. It works, but a server cannot recognise a repetition."""
 
-from __future__ import annotations
-
 if __name__ == "__main__":
     raise SystemExit("The tests start this code. To run them, type: pytest -m 4A --sim")
 

@@ -1,7 +1,5 @@
 """The ends with which a server or a clerk reaches other groups."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 import labrpc

@@ -1,7 +1,5 @@
 """The two kinds of groups in part 4B: a controller, and a group that serves shards."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

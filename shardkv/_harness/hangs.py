@@ -1,7 +1,5 @@
 """The facts about an operation that does not return: its key's owner, the answers to its clerk, and the threads."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence

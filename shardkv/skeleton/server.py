@@ -1,7 +1,5 @@
 """Your sharded key/value server starts here."""
 
-from __future__ import annotations
-
 if __name__ == "__main__":
     raise SystemExit("The tests start this code. To run them, type: pytest -m 4B --sim")
 

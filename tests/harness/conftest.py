@@ -1,7 +1,5 @@
 """Fixtures of the harness tests, which run the lab in a process of its own, as its users do."""
 
-from __future__ import annotations
-
 import gc
 import os
 import signal

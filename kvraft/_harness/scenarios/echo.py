@@ -13,8 +13,6 @@ The harness does not know a solution's messages, so it learns three things from 
   if all its other fields are as they were then, or if a clerk has taken the same reply for a missing key.
 """
 
-from __future__ import annotations
-
 import math
 import threading
 from collections import defaultdict

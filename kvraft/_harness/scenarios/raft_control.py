@@ -5,8 +5,6 @@ delaying its messages, and by setting a server's clock forward until its electio
 impossible, as on real threads, the walk waits for each election.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Collection

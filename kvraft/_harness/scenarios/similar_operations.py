@@ -4,8 +4,6 @@ A handler must recognise its own entry at the index that Start has returned. Mos
 command's fields, so only an entry that agrees in all of those shows the mistake.
 """
 
-from __future__ import annotations
-
 import string
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple

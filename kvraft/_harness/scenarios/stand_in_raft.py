@@ -17,8 +17,6 @@ The harness crashes a server without the group's lock: it disconnects the server
 vote or an acknowledgement counts only if the two servers are still connected after the save.
 """
 
-from __future__ import annotations
-
 import contextlib
 import marshal
 import threading

@@ -8,8 +8,6 @@ Unlike in lab 2, a scenario goes on after a wait in vain: its faults are legal i
 valid. Therefore a scenario may wait for an operation only where the servers have to answer whatever it has missed.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, cast

@@ -12,8 +12,6 @@ Servers are numbers in the trial. Each step is legal in any state, and does noth
 valid when shrinking removes steps. No step waits long for the service, apart from the checks.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from typing import Any

@@ -6,8 +6,6 @@ Classroom 50 copies `.github/` from the template at each submission, but no othe
 may be newer than the repository's tests and its lab, which may still be version 1.12.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

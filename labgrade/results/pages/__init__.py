@@ -13,8 +13,6 @@ The pages compute no score. They show `Grade.scaled_score`, which is on the clas
 points of tests and penalties are the lab's, so that they add up.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

@@ -1,7 +1,5 @@
 """Grades without anything that identifies a student."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Fill in the pages' Jinja2 templates, which lie beside this module and escape every value."""
 
-from __future__ import annotations
-
 import functools
 import re
 from pathlib import Path

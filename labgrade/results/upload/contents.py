@@ -1,7 +1,5 @@
 """Write the next upload: the scores and the feedback pages that no earlier upload has."""
 
-from __future__ import annotations
-
 import hashlib
 import zipfile
 from pathlib import Path

@@ -13,8 +13,6 @@ has the lab's last uploaded score, and the score has risen         a row
 anything else                                                      no row, and the staff gets a question
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import itertools

@@ -1,7 +1,5 @@
 """The last lines of a command: which files to upload, or how to get them."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from pathlib import Path

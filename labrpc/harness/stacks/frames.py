@@ -9,8 +9,6 @@ A copy takes time from all threads. So make one only for a reason: a failure, a 
 that has computed for long.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import sys

@@ -4,8 +4,6 @@ The harness ends a thread with an exception, which a bare `except:` in a loop sw
 gets a trace function that raises once more, at its first line outside the `try` block.
 """
 
-from __future__ import annotations
-
 import ast
 import collections
 import contextlib

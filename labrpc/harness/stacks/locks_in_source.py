@@ -1,7 +1,5 @@
 """Read from a function's source which locks a line takes, and which locks are held there."""
 
-from __future__ import annotations
-
 import ast
 import functools
 from collections.abc import Iterator

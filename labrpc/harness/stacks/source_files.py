@@ -3,8 +3,6 @@
 The harness reads locks from it (labrpc.harness.stacks.locks_in_source), and labwatch.source indexes a solution's files.
 """
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import functools

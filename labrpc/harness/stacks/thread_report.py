@@ -1,7 +1,5 @@
 """Put the facts about threads (labrpc.harness.stacks.threads) into words, for all ways to run a trial."""
 
-from __future__ import annotations
-
 import collections
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple

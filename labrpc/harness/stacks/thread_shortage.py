@@ -3,8 +3,6 @@
 The line that has raised the error says little, because any line may be the first to reach the machine's limit.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import inspect

@@ -14,8 +14,6 @@ A thread without a name of its own is called by its server and its function, if 
 `me`. So is any thread of a server whose `me` is not its number in the trial: its own name may contain `me`.
 """
 
-from __future__ import annotations
-
 import errno
 import functools
 import inspect

@@ -11,8 +11,6 @@ The folder above belongs to the process, which may run several jobs. For --check
 files.jsonl      one line for each FileUse
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any

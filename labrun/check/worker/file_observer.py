@@ -6,8 +6,6 @@ is written before its file is touched, so the check never takes the solution's o
 An audit hook would see more, but makes each `id()` and each look at a frame ten times as slow.
 """
 
-from __future__ import annotations
-
 import builtins
 import contextlib
 import functools

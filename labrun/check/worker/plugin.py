@@ -1,7 +1,5 @@
 """The pytest plugin of a worker: run the trials of its task, note which one is running, and write their outcomes."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Generator, Mapping, Sequence

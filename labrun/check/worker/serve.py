@@ -4,8 +4,6 @@ Each line of its input is a list in JSON: a file for the session's exit status, 
 with its input. It runs as a script and imports nothing of the lab, so that pytest finds the lab as in any other run.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 import os

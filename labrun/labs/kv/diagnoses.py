@@ -1,7 +1,5 @@
 """The detectors of lab 3, with causes before their effects. New ones belong in labrun.labs.service.diagnoses."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 

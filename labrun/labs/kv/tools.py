@@ -1,7 +1,5 @@
 """The tools of lab 3."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

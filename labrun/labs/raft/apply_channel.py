@@ -1,7 +1,5 @@
 """The messages on applyCh in a recording, and the lines that use this channel, whatever a solution calls it."""
 
-from __future__ import annotations
-
 import ast
 import functools
 from dataclasses import dataclass

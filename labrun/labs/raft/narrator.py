@@ -1,7 +1,5 @@
 """Raft's words for columns and pictures: roles, terms, elections, logs, and what messages say."""
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections import defaultdict

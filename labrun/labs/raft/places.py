@@ -8,8 +8,6 @@
 Diagnoses point to these functions. If a variable was not found, there is no result, and the diagnosis names no place.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Container, Iterator

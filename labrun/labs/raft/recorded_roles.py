@@ -3,8 +3,6 @@
 Messages show a change of role only some time later (model.server_roles), so the lane would contradict the fields.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterable, Iterator, Sequence

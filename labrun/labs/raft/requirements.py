@@ -3,8 +3,6 @@
 A report of harm quotes the demand that would have prevented it. A written scenario names the demands that it tests.
 """
 
-from __future__ import annotations
-
 REQUIREMENTS: dict[str, str] = {}
 """By the name of a rule or a wrong step: the demand that it breaks, and its place in the paper."""
 

@@ -1,7 +1,5 @@
 """The clerks' operations for the picture, each with its Calls and its entries (schema: labwatch.journal)."""
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections import defaultdict

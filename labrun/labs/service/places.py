@@ -1,7 +1,5 @@
 """The functions of a key/value service that have a certain job, found by the names in its source."""
 
-from __future__ import annotations
-
 import ast
 
 from labwatch.source import Source

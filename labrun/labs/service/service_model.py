@@ -15,8 +15,6 @@ The index knows the operations of a key/value clerk. For other operations, a sub
 If a service's command cannot be decoded, a report cannot say whether an operation has reached the log.
 """
 
-from __future__ import annotations
-
 import bisect
 import contextlib
 import functools

@@ -1,7 +1,5 @@
 """The tools that all services share. The rules and the narrator are those of lab 2."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from labrun.labs.raft.tools import RaftTools

@@ -6,8 +6,6 @@ the results of the test's own, and from the controller's replies to all others, 
 A configuration that is in none of these has no gids.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any

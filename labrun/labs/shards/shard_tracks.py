@@ -1,7 +1,5 @@
 """The owners and the moves of the shards, for the picture (schema: labwatch.journal)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

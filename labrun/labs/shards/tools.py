@@ -1,7 +1,5 @@
 """The tools of lab 4, which know about shards. The rules and the narrator are those of lab 2."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Find the folders with installed packages, for processes that do not read Python's own settings."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import sys

@@ -6,8 +6,6 @@ A correct thread that is sampled is nearly always found in a call that waits, be
 it after it has computed for 5 ms.
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import linecache

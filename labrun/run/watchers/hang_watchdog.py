@@ -16,8 +16,6 @@ The test is interrupted if it is inside the call, or waits for a thread with `jo
 of the harness. A test that waits in a loop of its own beyond its time limit is interrupted, too.
 """
 
-from __future__ import annotations
-
 import threading
 import traceback
 from collections.abc import Callable, Container

@@ -7,8 +7,6 @@ On Windows nothing interrupts the wait, not even Ctrl-C. There the test runs in 
 thread can abandon. The same happens on any system if pytest does not run in the main thread.
 """
 
-from __future__ import annotations
-
 import contextvars
 import signal
 import threading

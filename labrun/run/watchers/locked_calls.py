@@ -5,8 +5,6 @@ journal.calls.append(calls.examine)
 calls.found    # the first such Call, or None
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Container
 from types import FrameType

@@ -4,8 +4,6 @@ In virtual time, a released lock goes to the thread that has waited longest, so 
 threads, the sleeper can take the lock again before the others wake up, and they starve.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from typing import NamedTuple

@@ -5,8 +5,6 @@ each line. One that computes for the solution raises a MemoryError, so the trial
 the line. Windows has no limit.
 """
 
-from __future__ import annotations
-
 import functools
 import mmap
 import sys

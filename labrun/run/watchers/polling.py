@@ -4,8 +4,6 @@ In virtual time, a trial costs about as much as its threads wake up. Only a repe
 wake-ups (labsim.scheduler.wait_sampler), so other trials pay nothing.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import NamedTuple

@@ -8,8 +8,6 @@ Most rules read messages, and so can misjudge an unusual design. The default set
 contradiction in what the API has returned.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Sequence
 from dataclasses import replace

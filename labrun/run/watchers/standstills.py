@@ -3,8 +3,6 @@
 labrun.run.busy_machine draws the conclusion.
 """
 
-from __future__ import annotations
-
 import sys
 import threading
 import time

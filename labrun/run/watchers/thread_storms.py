@@ -1,7 +1,5 @@
 """Notice that a solution piles up threads or Timers in virtual time, which slows its trial down, and name the line."""
 
-from __future__ import annotations
-
 import functools
 import os
 import sys

@@ -1,7 +1,5 @@
 """Turn the scheduler's samples of waiting threads into the waits of a recording (labwatch.state.recording)."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import itertools

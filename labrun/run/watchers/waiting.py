@@ -1,7 +1,5 @@
 """Tell whether a real thread waits, from the function that it is in. No code of the solution runs."""
 
-from __future__ import annotations
-
 import ast
 import builtins
 import inspect

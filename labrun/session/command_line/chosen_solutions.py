@@ -1,7 +1,5 @@
 """The solutions that the command line and the ini file choose, for each lab of a run."""
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Find lab tests: the files that contain them, and the names of the lab's own."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Explain the names of parts on MIT's current course pages (6.5840). This project uses the names of 2022."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

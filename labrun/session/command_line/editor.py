@@ -5,8 +5,6 @@ part of a handout (collection), keeps the seeds of failures (seeds), and fails t
 The lab recognises the editor by its plugin, so that none of this depends on a settings file that a student may replace.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.session.command_line.handout import handout_folder, read_policy

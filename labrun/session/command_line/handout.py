@@ -1,7 +1,5 @@
 """The handout in which pytest runs: its folder, its files, and the grading policy that it tells its students."""
 
-from __future__ import annotations
-
 import functools
 import json
 from dataclasses import replace

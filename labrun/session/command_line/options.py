@@ -4,8 +4,6 @@ The plugin is loaded in every project of its environment. So the options are add
 conftest.py files, and a name that is taken already is left to its owner.
 """
 
-from __future__ import annotations
-
 import argparse
 import math
 from typing import Any, get_args

@@ -4,8 +4,6 @@ Otherwise one arrow in a print would fail a correct solution, and one in a quote
 whole report, including its newlines.
 """
 
-from __future__ import annotations
-
 import codecs
 import io
 import sys

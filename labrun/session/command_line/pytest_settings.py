@@ -1,7 +1,5 @@
 """The options of pytest itself that printed commands keep, because they can change the solution or the outcome."""
 
-from __future__ import annotations
-
 import argparse
 import os
 import shlex

@@ -1,7 +1,5 @@
 """The commands that a run suggests: the one that repeats a trial, and --check after a pass."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import get_args
 

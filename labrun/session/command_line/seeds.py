@@ -4,8 +4,6 @@
 that has failed in any earlier run keeps its seed, until it has passed with that seed.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterable, Sequence

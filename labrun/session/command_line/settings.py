@@ -4,8 +4,6 @@
 read. It raises pytest.UsageError for options that contradict each other.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import sys

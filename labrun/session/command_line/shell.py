@@ -4,8 +4,6 @@ A program cannot tell which shell has started it, and a grader's command is past
 double quotes, which all three shells understand. Only a few characters need a form that depends on the system.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -4,8 +4,6 @@ Each line gets the time of the trial and the server that has printed it, so that
 the rest of the report. Long output is cut around the moment that the report is about.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

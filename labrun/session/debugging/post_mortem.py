@@ -4,8 +4,6 @@ That is the line of her exception. For any other failure in virtual time, and fo
 passing trial, it is the first line that the report shows, in the same visit (see stop_at_line).
 """
 
-from __future__ import annotations
-
 import functools
 import traceback
 from collections.abc import Callable

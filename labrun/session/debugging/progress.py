@@ -9,8 +9,6 @@ terminal's descriptor: meanwhile, pytest captures the original, and a hidden run
 Without a terminal, and in the workers of xdist, --check and the grader, nothing is drawn.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

@@ -5,8 +5,6 @@ gone on. But the seed repeats the trial exactly, and so its visits get the same 
 repetition counts the solution's steps, and finds the one that is closest to an excerpt. A second one ends at that step.
 """
 
-from __future__ import annotations
-
 import contextlib
 import enum
 import functools

@@ -4,8 +4,6 @@ Each written scenario runs, because the checklist must be whole. Only the sweeps
 so they share a part of the time, and the walks get the rest.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from dataclasses import dataclass, field

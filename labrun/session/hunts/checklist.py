@@ -1,7 +1,5 @@
 """The checklist: the outcomes of a hunt's items, with one line for each subject, or with -v for each scenario."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace

@@ -3,8 +3,6 @@
 The walks of worker k use the seed of trial k. For --check and the grader, a part has only one item, which runs all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any

@@ -11,8 +11,6 @@ With --inspect, the search records only the changes of fields. A scenario with a
 recording, and only that run is reported.
 """
 
-from __future__ import annotations
-
 import time
 import traceback
 from abc import abstractmethod

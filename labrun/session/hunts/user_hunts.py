@@ -3,8 +3,6 @@
 Without --seed, each begins with its earlier failures. With it, an item depends on no earlier run.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 import time

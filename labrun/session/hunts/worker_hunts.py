@@ -1,7 +1,5 @@
 """The hunts of the grader and of --check. Each is one item, which has all scenarios of a part."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrpc.harness.wording import shown

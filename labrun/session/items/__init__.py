@@ -1,7 +1,5 @@
 """Run the trials of pytest's items. `lab_test_runner` has the stages in the life of a trial."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 import pytest

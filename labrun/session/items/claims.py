@@ -3,8 +3,6 @@
 A subject is a text that is equal for trials with the same explanation, such as a kind of failure or a broken rule.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import NamedTuple
 

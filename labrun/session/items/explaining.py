@@ -6,8 +6,6 @@ subject (labrun.session.items.claims). Only Ctrl-C escapes from this stage, so i
 Start a hidden run inside `no_output()`, and only after `keep_unexplained` has stored the failure.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from labrpc.harness.stacks.thread_report import describe_deadlock

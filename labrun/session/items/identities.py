@@ -1,7 +1,5 @@
 """Take the identity of each trial (labrun.run.trial_id) from its pytest item, and pass it to xdist's controller."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Sequence

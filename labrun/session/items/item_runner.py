@@ -1,7 +1,5 @@
 """The base of the runners of lab tests and hunts, and the last stage in the life of a trial: making its record."""
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import replace

@@ -4,8 +4,6 @@ The only hidden runs here serve the verdict: they choose the Raft of a saved wal
 the solution has caused a failure.
 """
 
-from __future__ import annotations
-
 import inspect
 import warnings
 from bdb import BdbQuit

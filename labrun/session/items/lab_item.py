@@ -1,7 +1,5 @@
 """Prepare the runs of a lab test's pytest item: the one that the user sees, and hidden ones."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace

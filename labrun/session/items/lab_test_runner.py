@@ -7,8 +7,6 @@
 Import this module only when lab tests run, because it imports the lab, the simulator and all checks.
 """
 
-from __future__ import annotations
-
 import os
 import time
 import warnings

@@ -4,8 +4,6 @@ The lab makes the record from what the test raises. pytest and its plugins may d
 trial makes no record of its own if its process ends, or if a fixture fails.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.record import Cause, Record, message_of

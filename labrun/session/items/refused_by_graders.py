@@ -3,8 +3,6 @@
 No check starts a process, so they also work on Windows, which has no --isolate.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import sys

@@ -1,7 +1,5 @@
 """A temporary folder through which the processes of a run tell each other what pytest's reports do not carry."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

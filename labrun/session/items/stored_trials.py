@@ -1,7 +1,5 @@
 """Add the trials of an ordinary run to the store of results."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Let all processes of a run test the same version of the solutions (labrun.solution.pinned_files)."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 from collections.abc import Iterable

@@ -4,8 +4,6 @@ The method `thread` is the default on Windows. It ends the whole process, so the
 and all later tests. This timer interrupts the test instead, and ends the process only if that has no effect.
 """
 
-from __future__ import annotations
-
 import _thread
 import signal
 import threading

@@ -4,8 +4,6 @@ This happens in the process that ran the trial. With xdist, only pytest's report
 with the record and the terminal's details in it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path

@@ -4,8 +4,6 @@ That can take many seconds, and pytest knows nothing of the failure until then. 
 controlling process reports the failure without its explanation. A worker leaves it for --check or the grader.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Editors and JUnit XML show only the text of a failure, so the explanation is a p
 belongs at the end, below the test's steps and its output.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 from collections import UserString

@@ -1,7 +1,5 @@
 """Show lab tests in the terminal: the lab's own lines in a single run, or a table and the failures of trials."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import os

@@ -1,7 +1,5 @@
 """Say where a run differs from what its user may expect: options without effect, other servers, another lab."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 

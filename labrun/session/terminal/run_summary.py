@@ -1,7 +1,5 @@
 """The summary of a run: the paper's unchecked rules, the first warning, --inspect, and pytest's last line."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The trials that a run has selected: the record of each one that has ended, and those that have not run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from labrun.record import Record

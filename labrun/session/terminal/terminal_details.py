@@ -4,8 +4,6 @@ They travel in pytest's report, as `report.lab_details`. The record is a separat
 hooks of courses read it there. labrun.plugin encodes both for xdist.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import pytest

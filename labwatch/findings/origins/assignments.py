@@ -1,7 +1,5 @@
 """Find the assignments that have given a local variable its value in one visit, and when they have run."""
 
-from __future__ import annotations
-
 import ast
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Decide whether a report shows the origin of a wrong value, which then precedes the causes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labwatch.findings.examined_model import AnyModel

@@ -4,8 +4,6 @@ A traceback has the exact expression of each call. For `self.log[i]` in `commit`
 IndexError, the suspect of the inner call is `index - self.base`, and that of the outer call is `i`.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import re

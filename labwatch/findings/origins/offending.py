@@ -13,8 +13,6 @@ negative index. An index that is only too large, or a missing key, may be right,
 So the lines that have last set such a value are only named in notes, and accuse nothing.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The source says where a value can come from, and the recording says which change
 for each field and each message on its way. An expression with several operands has several trails.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace

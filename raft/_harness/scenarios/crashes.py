@@ -10,8 +10,6 @@ starts it again, connects it, and returns True. A crash at a random time seldom 
 Servers are numbers in the trial. No event needs a field of a message, so all work with any names.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import threading

@@ -20,8 +20,6 @@ request arrives even if its sender has crashed, or if its receiver has been rest
 within 7 s is lost, so a Call takes no longer than one to a disconnected server.
 """
 
-from __future__ import annotations
-
 import contextlib
 import random
 import threading

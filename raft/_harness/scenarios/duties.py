@@ -10,8 +10,6 @@ warns if a server takes more than 10 s for one step, and fails the test after 20
 server gets no chance to do its duty, and a written scenario is then not reached.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import time

@@ -4,8 +4,6 @@ A leader that starts a thread for each heartbeat, and lets each thread repeat it
 lab's tests, whose outages are short. In a long outage, its threads and requests grow without a bound.
 """
 
-from __future__ import annotations
-
 import itertools
 import linecache
 import os

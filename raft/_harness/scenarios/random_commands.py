@@ -4,8 +4,6 @@ cfg.random_commands.start(0.1)    # each server that thinks that it leads gets c
 cfg.random_commands.stop()
 """
 
-from __future__ import annotations
-
 import random
 import threading
 

@@ -8,8 +8,6 @@ state, and its reply is lost. The second one has the snapshot, and the third one
 Requests are recognised by the commands in them, so any names work. Each request is delivered at most once.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -16,8 +16,6 @@ of its waits has shown, such as a snapshot that it relies on.
 Servers are numbers in the trial. The waits read no field of a message, so they work with any names.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Hashable, Sequence
 from typing import Any, Self, cast

@@ -12,8 +12,6 @@ Each step is legal in any state, and does nothing if it is impossible, as for a 
 So a walk stays valid when shrinking removes steps or servers. Only the checks judge the solution.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Collection, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Check the history of a controller against all its configurations."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from shardctrler._harness.client import ControllerClient

@@ -1,7 +1,5 @@
 """`cfg.scenario` in part 4A (see kvraft._harness.scenarios.steering)."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from kvraft._harness.scenarios.steering import ServiceSteering

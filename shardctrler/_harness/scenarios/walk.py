@@ -1,7 +1,5 @@
 """`cfg.walk` in part 4A (see kvraft._harness.scenarios.walk)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import Any

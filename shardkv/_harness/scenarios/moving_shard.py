@@ -14,8 +14,6 @@ Each wait has a limit. After a wait in vain the scenario goes on (kvraft._harnes
 situation if a message was not sent or was held for too long, or if a move has not ended in time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import time

@@ -1,7 +1,5 @@
 """`cfg.scenario` in part 4B (see kvraft._harness.scenarios.steering). A group is the range of its servers' numbers."""
 
-from __future__ import annotations
-
 import string
 from collections.abc import Callable, Hashable, Sequence
 

@@ -1,7 +1,5 @@
 """`cfg.walk` in part 4B (see kvraft._harness.scenarios.walk). The controller's own servers get no faults."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Iterator, Mapping, Sequence

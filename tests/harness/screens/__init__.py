@@ -15,8 +15,6 @@ The path is relative to tests/harness. The old lines of a change, with their con
 A change without old lines makes a new file. A solution in one file gets the files beside it that begin with `_`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -11,8 +11,6 @@ The protocol runs over two pipes, a line of JSON and a zero byte each way, so no
 distribution's package `chromium`, and no port is opened.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

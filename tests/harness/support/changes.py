@@ -1,7 +1,5 @@
 """Make a broken or unusual solution from a correct one."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Mapping
 from pathlib import Path

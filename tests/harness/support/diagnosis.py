@@ -1,7 +1,5 @@
 """Get the likely causes of a trial or of a bare model, and compare them with a solution's docstring."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import json

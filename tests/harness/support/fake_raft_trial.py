@@ -1,7 +1,5 @@
 """A trial of Rafts whose messages a test chooses, and the rules check."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

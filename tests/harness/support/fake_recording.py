@@ -1,7 +1,5 @@
 """Make a recording of changes without a Raft: by hand, or from a small program."""
 
-from __future__ import annotations
-
 import pathlib
 import textwrap
 from types import ModuleType

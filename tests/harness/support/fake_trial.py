@@ -1,7 +1,5 @@
 """A trial without servers, whose events a test chooses. Tests of the rules, columns and pictures read its journal."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable
 from typing import Any

@@ -6,8 +6,6 @@ its own threads, signals, output and exit status. Tests of the start itself need
 A run without --seed gets a seed that depends only on the test, and on the number of its runs so far.
 """
 
-from __future__ import annotations
-
 import atexit
 import collections
 import functools

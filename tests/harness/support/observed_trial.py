@@ -1,7 +1,5 @@
 """Run a lab test in virtual time with a journal, and check the rules of the paper."""
 
-from __future__ import annotations
-
 import sys
 from dataclasses import dataclass
 from pathlib import Path

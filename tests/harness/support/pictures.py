@@ -1,7 +1,5 @@
 """Trials for pictures, and the data of their pages."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """Scenarios of the tests' own, and hunts that run only a part of their plan."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 

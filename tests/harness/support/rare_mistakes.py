@@ -1,7 +1,5 @@
 """Mistakes that usually pass the lab's tests, each as a change in Rafts of several styles."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from support.changes import REFERENCE

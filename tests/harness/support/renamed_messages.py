@@ -1,7 +1,5 @@
 """Give the messages in a recorded trial other methods, classes and names, without changing their values."""
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 from collections.abc import Callable, Iterable, Mapping

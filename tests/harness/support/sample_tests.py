@@ -1,7 +1,5 @@
 """Small lab tests for the tests of options, and checks of their output."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

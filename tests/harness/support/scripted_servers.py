@@ -1,7 +1,5 @@
 """Servers whose answers a test chooses, for the tests of each lab's Config."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

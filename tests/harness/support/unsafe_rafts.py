@@ -1,7 +1,5 @@
 """Rafts with one textbook mistake each, which can lose a committed entry or elect two leaders."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Run a trial in the test's own process."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Tests of lab 3: correct services pass, also on other Rafts. test_gallery.py runs the broken services."""
 
-from __future__ import annotations
-
 import functools
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Tests of kvraft._harness.linearizability and kvraft._harness.history, compared with all orders of small histories."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

@@ -1,7 +1,5 @@
 """Tests of kvraft._harness.observed_raft and labrpc.harness.command_summary: the Raft that a key/value server uses."""
 
-from __future__ import annotations
-
 import queue
 import threading
 from dataclasses import dataclass, field

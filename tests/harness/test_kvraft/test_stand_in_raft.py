@@ -1,7 +1,5 @@
 """Tests that the stand-in keeps the contract of raft/api.py, whatever a walk does."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

@@ -3,8 +3,6 @@
 The caller can replace any answer of the cluster, and so put a value on either side of one of the test's limits.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import runpy

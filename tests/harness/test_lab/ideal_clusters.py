@@ -1,7 +1,5 @@
 """Stand-ins for each lab's Config, which answer at once and as correct servers would. They check nothing."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import random

@@ -4,8 +4,6 @@ Each Raft runs the tests of lab 2 once, and all checks look at that run: the lab
 and, in some tests, the race detector, the diagnoses and the invariants. Other tests run with isolated servers.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator

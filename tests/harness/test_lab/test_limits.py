@@ -1,7 +1,5 @@
 """Each of the lab's tests takes its released steps, and each of its own checks is tried on both sides of its limit."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 from pathlib import Path

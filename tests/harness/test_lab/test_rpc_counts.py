@@ -1,7 +1,5 @@
 """Tests of TestCount2B: virtual time gives one verdict with and without isolation, and names the surplus RPCs."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests that a correct Raft of any style passes if it has no Kill, and that its crashed instances are silent."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

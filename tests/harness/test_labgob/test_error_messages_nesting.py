@@ -1,7 +1,5 @@
 """Tests of values that contain themselves, or are nested deeply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests of labgob: values survive encoding, and a warning tells what is lost."""
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 import functools

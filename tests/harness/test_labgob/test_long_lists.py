@@ -1,7 +1,5 @@
 """Tests of labgob's reuse of encoded entries: a long list gives the bytes, errors and warnings of the general way."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import enum

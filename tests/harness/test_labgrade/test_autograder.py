@@ -1,7 +1,5 @@
 """Tests of the autograder's zip in a folder like Gradescope's, without a network."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests of labrpc: what a Call guarantees, how the network treats requests, and what it counts."""
 
-from __future__ import annotations
-
 import functools
 import random
 import re

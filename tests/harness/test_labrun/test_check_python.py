@@ -1,7 +1,5 @@
 """Tests of labrun/check_python.py, the first command of the installation."""
 
-from __future__ import annotations
-
 import runpy
 import subprocess
 import sys

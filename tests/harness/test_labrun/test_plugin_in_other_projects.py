@@ -1,7 +1,5 @@
 """Tests that the plugin is invisible to other projects in the same environment, and works for lab tests anywhere."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

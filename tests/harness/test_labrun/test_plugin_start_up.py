@@ -1,7 +1,5 @@
 """Tests of which modules a run imports, and that it works without those of POSIX."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 Each case runs the lab's own TestInitialElection2A in a separate process, as a student or grader would.
 """
 
-from __future__ import annotations
-
 import sys
 
 import pytest

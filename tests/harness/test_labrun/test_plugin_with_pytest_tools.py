@@ -1,7 +1,5 @@
 """Tests of the lab with pytest's own tools: pytest-timeout, the modes of xdist, and what editors show of a failure."""
 
-from __future__ import annotations
-
 import json
 import re
 from xml.etree import ElementTree

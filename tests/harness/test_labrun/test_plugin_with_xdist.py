@@ -1,7 +1,5 @@
 """Tests of seeds, tables and breakpoints with the workers of xdist, each of which starts Python again."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Tests of labsim.World: virtual time, schedules, deadlocks and other errors, and the end of a world."""
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import itertools

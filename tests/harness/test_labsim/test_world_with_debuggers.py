@@ -1,7 +1,5 @@
 """Tests that debuggers, profilers and coverage work with worlds, even if threads are alive when a world ends."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import re

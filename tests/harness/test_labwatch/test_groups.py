@@ -1,7 +1,5 @@
 """Tests of trials with several groups and with clients: their journal, each group's view, and the rules."""
 
-from __future__ import annotations
-
 import json
 import sys
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Tests of labwatch.journal: the events of a trial, their order, and the file format."""
 
-from __future__ import annotations
-
 import json
 import math
 import random

@@ -4,8 +4,6 @@ Each Raft here is correct, and has a habit with which an observer could take a s
 prints the clock in ns, a random number and how often the habit's code has run, so any such step changes its output.
 """
 
-from __future__ import annotations
-
 import os
 import runpy
 import shutil

@@ -1,7 +1,5 @@
 """Tests that the assignment (docs/assignment.md, kvraft.md and shardkv.md) is in step with the lab's tests."""
 
-from __future__ import annotations
-
 import inspect
 import re
 import runpy

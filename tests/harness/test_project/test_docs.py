@@ -1,7 +1,5 @@
 """Tests of README.md and docs/: commands run, names exist, and numbers agree with the code."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import io

@@ -1,7 +1,5 @@
 """Tests that the examples of docs/from-go.md work on real threads and in virtual time."""
 
-from __future__ import annotations
-
 import re
 import runpy
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of the rules for imports and for labs in docs/architecture.md, and that a wheel contains every package."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import graphlib

@@ -77,8 +77,6 @@ them.
 test_labgrade/migration tests the pairs of gradings, and all gradings that need a conversion.
 """
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests of raft.config with scripted Rafts."""
 
-from __future__ import annotations
-
 import _thread
 import queue
 import sys

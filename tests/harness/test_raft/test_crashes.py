@@ -1,7 +1,5 @@
 """Tests of cfg.crashes and cfg.delays.hold_service, as a student's own scenarios use them."""
 
-from __future__ import annotations
-
 SCENARIOS = """
 def restarted(cfg, before):
     return [i for i in range(3) if cfg.rafts[i] is not before[i]]

@@ -1,7 +1,5 @@
 """Tests of raft._harness.scenarios.delays, on a network whose servers only note what reaches them."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests of raft._harness.differences and labwatch.views.trial_log, which let a failure fit on a screen."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrpc.harness.trial import LogLine

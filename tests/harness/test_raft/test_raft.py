@@ -9,8 +9,6 @@ in this world. Between two calls the world stands still and the server's lock is
 Entry 3 of a log that `hold` has created has the command "c3".
 """
 
-from __future__ import annotations
-
 import copy
 import itertools
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Tests of labrpc.harness.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
 
-from __future__ import annotations
-
 import contextlib
 import linecache
 import queue

@@ -1,7 +1,5 @@
 """Tests of the controller's invariants, on histories that are written out or computed with the reference."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

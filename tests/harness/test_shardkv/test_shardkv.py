@@ -1,7 +1,5 @@
 """Tests of lab 4's harness and reference solutions: whole trials, and the ends between groups."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from pathlib import Path

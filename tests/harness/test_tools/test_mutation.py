@@ -1,7 +1,5 @@
 """Tests of the mutation tool, and of the lab by means of it: changes in the reference solutions that it must catch."""
 
-from __future__ import annotations
-
 import functools
 import signal
 from pathlib import Path

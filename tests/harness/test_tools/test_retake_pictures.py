@@ -1,7 +1,5 @@
 """Tests of the tool that retakes the manual's pictures."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

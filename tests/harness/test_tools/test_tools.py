@@ -1,7 +1,5 @@
 """Tests that all tools start in the same way, and that docs/contributing.md lists them."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Tests of the tool that mutates the project's own code, with a project of one function."""
 
-from __future__ import annotations
-
 import ast
 import shutil
 from fnmatch import fnmatchcase
@@ -17,8 +15,6 @@ from tools.verdict_mutants.subjects import SUBJECTS, Code, Mutant, draw
 pytestmark = pytest.mark.release
 
 CODE = '''"""A module."""
-
-from __future__ import annotations
 
 
 def points(passed, share):

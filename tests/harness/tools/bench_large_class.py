@@ -8,8 +8,6 @@ figures cover only the grader's own work. Each command runs in a fresh process. 
 also runs with the grader installed for that interpreter, for comparison.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import csv

@@ -6,8 +6,6 @@ The benchmark repeatedly suspends a pytest run. It counts the failures that the 
 ("excused") and the failures that it blames on the Raft. Any other options are passed to pytest.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import random

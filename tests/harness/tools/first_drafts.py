@@ -8,8 +8,6 @@ in held_back/ in the same way. A failure's file has the format of a stored scree
 description of the mistake below its first line, and without the screen.
 """
 
-from __future__ import annotations
-
 import argparse
 from concurrent.futures import ProcessPoolExecutor
 from functools import partial

@@ -5,8 +5,6 @@
 argparse's own formatting depends on the terminal and on the version of Python, so this module reads the parsers' actions.
 """
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections import Counter

@@ -7,8 +7,6 @@ journals: that of the search with that of the saved test, and that of a hunt's r
 All but the search run in new processes. The exit status is 1 if any pair differs.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

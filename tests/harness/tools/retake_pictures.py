@@ -7,8 +7,6 @@ docs/grading-tutorial.md, which requires Linux and bubblewrap. Afterwards, check
 surrounding text.
 """
 
-from __future__ import annotations
-
 import argparse
 import base64
 import math

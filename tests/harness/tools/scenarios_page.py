@@ -6,8 +6,6 @@ The tool rewrites each row that begins with a call, and keeps all other text. So
 "| `scenario.elect()` |" to the right table, and run the tool.
 """
 
-from __future__ import annotations
-
 import argparse
 import inspect
 import re

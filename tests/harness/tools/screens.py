@@ -6,8 +6,6 @@ Review the result with `git diff`. To add a failure, create its file without the
 screens/__init__.py describes the file format.
 """
 
-from __future__ import annotations
-
 import argparse
 from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path

@@ -6,8 +6,6 @@ A detector that needs something unknown, such as a field with another name than 
 proves that an observation made the test fail, so the lab calls it a likely cause.
 """
 
-from __future__ import annotations
-
 from labrun.labs.raft.diagnoses import (
     applying,
     interface,

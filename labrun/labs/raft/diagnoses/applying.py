@@ -1,7 +1,5 @@
 """Diagnoses about the messages on applyCh, and about snapshots (part 2D)."""
 
-from __future__ import annotations
-
 import ast
 import itertools
 import math

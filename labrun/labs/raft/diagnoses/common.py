@@ -1,7 +1,5 @@
 """Limits and phrases that several diagnoses share."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The stages up to a leader that lasts. Each yields a finding if it has not happened, although those before it have."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -9,8 +9,6 @@
 The events are answers of the API, the test's faults and the first act of each leader. The logs need a recording.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

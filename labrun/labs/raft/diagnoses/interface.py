@@ -1,7 +1,5 @@
 """Diagnoses about what a solution returns to the lab, and puts on applyCh."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

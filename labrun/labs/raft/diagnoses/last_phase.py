@@ -1,7 +1,5 @@
 """The last phase of a trial, in which the stages look for the first thing that has not happened."""
 
-from __future__ import annotations
-
 import functools
 
 from labrun.labs.raft.diagnoses.raft_model import RaftModel

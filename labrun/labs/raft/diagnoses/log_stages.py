@@ -1,7 +1,5 @@
 """The stages of a command under a lasting leader. Each yields a finding if it has not happened."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ servers 0, 2  1  2  2  2
 server 1      1  1  .  .
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from labrun.labs.raft.diagnoses.raft_model import RaftModel

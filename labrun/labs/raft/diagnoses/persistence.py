@@ -1,7 +1,5 @@
 """Diagnoses about state that was lost in a crash (parts 2C and 2D)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """The model that Raft's detectors get: the history of a trial, its evidence, and the places in the Raft's source."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 from typing import cast

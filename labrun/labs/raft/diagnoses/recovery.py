@@ -4,8 +4,6 @@ A follower that wrongly removes an entry at 1 s gets it again with the next requ
 was started afterwards, its log and its term are its leader's again, and a hang at 19 s has another cause.
 """
 
-from __future__ import annotations
-
 from labrun.labs.raft.model.cluster import REACTION_TIME
 from labrun.labs.raft.model.history import History
 from labrun.labs.raft.variables import Variables

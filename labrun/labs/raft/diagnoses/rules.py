@@ -1,7 +1,5 @@
 """The findings of the Raft rules (labrun.labs.raft.rules), as likely causes of a failure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 

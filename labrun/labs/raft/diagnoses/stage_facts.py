@@ -1,7 +1,5 @@
 """The recorded facts behind a stage that has not happened: the condition that holds it, and the changes before."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Container, Iterator
 from dataclasses import replace

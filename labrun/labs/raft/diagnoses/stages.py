@@ -6,8 +6,6 @@ judged in the trial's last seconds, after the test's last change of the network 
 A stage needs only the journal, so it also explains code that is not written yet, and trials without a recording.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Diagnoses about a Raft's threads that wait: in a handler, for a Call, or far too long."""
 
-from __future__ import annotations
-
 import bisect
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Diagnoses of too many RPCs: which requests are the surplus, and which Call sends them."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The steps that break an invariant of Figure 2 (labrun.labs.raft.invariants), as findings."""
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections import defaultdict

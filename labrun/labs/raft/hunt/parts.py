@@ -1,7 +1,5 @@
 """The plan of the hunt for each part of lab 2."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from labrun.hunt.plan import Plan

@@ -8,8 +8,6 @@ A walk knows no timer of the solution: it waits for elections and commits, and d
 All shares and lengths are guesses.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable, Iterator, Sequence

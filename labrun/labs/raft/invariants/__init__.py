@@ -16,8 +16,6 @@ The docstring of an invariant states its property, and then the correct designs 
 `server` is one Instance. A name such as `withdrawn-vote` refers to a Raft in tests/harness/tools/correct_rafts.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace

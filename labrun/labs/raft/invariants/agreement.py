@@ -1,7 +1,5 @@
 """Compare a field's values with the messages that say something about one of the paper's variables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple
 

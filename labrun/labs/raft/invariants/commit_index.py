@@ -1,7 +1,5 @@
 """Figure 2: commitIndex rises only by a leader's word (AppendEntries, rule 5) or by counting (Leaders, rule 4)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

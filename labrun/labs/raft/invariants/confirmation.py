@@ -3,8 +3,6 @@
 If `variables` has only guessed a field's meaning, use the field to explain failures, never to report a wrong step.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Container, Iterator, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """A follower that accepts a request has the entry before it, and stores its entries (Figure 2, AppendEntries)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from labrpc.harness.wording import time_of

@@ -1,7 +1,5 @@
 """An index keeps its entry, unless a leader's entry conflicts with it or a snapshot replaces it (Figures 2 and 13)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import pairwise
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """One incarnation of a server in a recorded trial: its messages, and the history of the paper's variables."""
 
-from __future__ import annotations
-
 import functools
 import itertools
 import math

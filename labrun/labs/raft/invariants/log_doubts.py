@@ -4,8 +4,6 @@
 Raft may do otherwise, and the invariants would then accuse it. So they leave such a log alone, and the report says why.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ this index from the fields. It is confirmed if it gives the right result each ti
 solution's own list or dict, whose items have no indices yet.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Iterator, Sequence

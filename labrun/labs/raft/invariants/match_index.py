@@ -1,7 +1,5 @@
 """Figure 2, State: matchIndex is "known to be replicated", and "reinitialized after election"."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

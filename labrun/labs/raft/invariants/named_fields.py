@@ -1,7 +1,5 @@
 """Find the recorded fields whose names say that they hold one of the paper's variables."""
 
-from __future__ import annotations
-
 import ast
 
 from labrun.labs.raft.model.cluster import RaftCall

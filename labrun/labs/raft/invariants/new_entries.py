@@ -1,7 +1,5 @@
 """Only the leader of a term creates its entries, and Start says where it has put its command (Figure 2, Leaders)."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Figure 2, All Servers, rule 2: a server that sees a newer term adopts it, and converts to follower."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labrpc.harness.wording import time_of

@@ -1,7 +1,5 @@
 """Figure 2, State: nextIndex is "reinitialized after election"."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from labrun.labs.raft.invariants.instances import RaftInstance

@@ -4,8 +4,6 @@ A wrong step rests on a reading of the fields, and a design that the lab does no
 function here tests one statement without that reading. It returns the fact that contradicts the statement, or "".
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 
 from labrpc.harness.wording import time_of

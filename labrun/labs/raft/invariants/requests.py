@@ -4,8 +4,6 @@ A request may leave long after it was built. So it is right if it fits any state
 request's term.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """A restart restores what the server had saved and still needs (Figure 2, State; section 7)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple

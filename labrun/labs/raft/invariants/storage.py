@@ -1,7 +1,5 @@
 """Figure 2, State: the term, the vote and the log are saved before a message relies on them."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

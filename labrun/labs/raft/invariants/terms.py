@@ -1,7 +1,5 @@
 """The invariants within a term: it never decreases, its vote is constant, and older messages change nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

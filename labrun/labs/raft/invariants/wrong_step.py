@@ -1,7 +1,5 @@
 """Make the finding of a transition that breaks an invariant."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from labwatch import journal as j

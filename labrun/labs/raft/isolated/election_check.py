@@ -4,8 +4,6 @@ Otherwise a submission could learn by heart in which order the harness asks for 
 first leader of a trial is not checked. Only a test that passes all of the lab's own checks can fail with Unelected.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

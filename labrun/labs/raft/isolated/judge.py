@@ -6,8 +6,6 @@
 - A command on applyCh may have 64 KB, and a snapshot 1 MB.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar

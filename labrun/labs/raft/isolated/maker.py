@@ -1,7 +1,5 @@
 """Make a Raft in a server process. Its applyCh hands each message to the judge, and waits until the service has it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Annotated, Any
 

@@ -4,8 +4,6 @@ The rules read a ClusterModel while it grows, so it has only what is certain and
 whole trial for diagnoses and views, and `likely` adds guesses for hunts.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Sequence

@@ -6,8 +6,6 @@ The values in its messages show the meaning of unknown names, and the solution's
 facts of a ClusterModel, the answers here include crashed instances, and some are only likely.
 """
 
-from __future__ import annotations
-
 import functools
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -23,8 +23,6 @@ Limits: a numbering is a constant offset and a value for "no entry". It cannot d
 of a snapshot; `Fields.offset` only notices those.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any

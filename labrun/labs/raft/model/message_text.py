@@ -1,7 +1,5 @@
 """Describe Raft's requests and replies in a few words."""
 
-from __future__ import annotations
-
 import functools
 from typing import Any
 

@@ -40,8 +40,6 @@ a method that is called with several classes. It compares indices with those of 
 index that counts differently usually needs a known name.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from abc import ABC, abstractmethod

@@ -11,8 +11,6 @@ answer as leader, and its role is unknown from then on.
 A server's term is the one that it has said, sent or replied. It decreases only if a later GetState says so.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Literal
 

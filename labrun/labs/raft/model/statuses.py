@@ -16,8 +16,6 @@ For votes, property 4 applies to each value separately: a candidate may count an
 If a property does not hold, the field stays unknown, and the rules and stages that need it are left out.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from bisect import bisect

@@ -5,8 +5,6 @@ PrevLogIndex. A single refusal proves nothing, because a handler may refuse any 
 snapshot. The loss is suspected earlier, if the saved state shrinks while a follower handles an overtaken request.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The rules of applying (Figure 2, All Servers, rule 1) and of snapshots (section 7)."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from dataclasses import dataclass, field

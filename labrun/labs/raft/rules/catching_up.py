@@ -4,8 +4,6 @@ Figure 2, Leaders, rule 3: a leader sends the entries that a follower lacks, and
 nextIndex and retry". If it does so only in Start, the follower stays behind for as long as no command comes.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from dataclasses import dataclass

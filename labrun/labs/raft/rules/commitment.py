@@ -1,7 +1,5 @@
 """The rules of commitment (section 5.4): which entries a leader may commit, and which votes would endanger them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from labrpc.harness.wording import named_servers, time_of

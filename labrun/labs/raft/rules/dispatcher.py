@@ -1,7 +1,5 @@
 """Read the events of a trial, and pass them to the rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from labrpc.harness.wording import joined

@@ -1,7 +1,5 @@
 """The rules of elections (section 5.2): one leader and one vote in a term, and a majority for each leader."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The findings of the rules in one trial: violations, warnings, hints, and rules that cannot be checked."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from labrun.labs.raft.rules.table import RULES

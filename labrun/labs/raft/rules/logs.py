@@ -1,7 +1,5 @@
 """The rules of logs (sections 5.3 and 5.4): sent entries agree with each other, and with the applied ones."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any

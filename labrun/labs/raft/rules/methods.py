@@ -1,7 +1,5 @@
 """The methods that servers call, and the rules that their unknown names leave unchecked."""
 
-from __future__ import annotations
-
 from labrpc.harness.wording import joined
 from labrun.labs.raft.model.message_fields import ANSWERS, SPELT, Fields, Method, Vocabulary
 from labrun.labs.raft.rules.findings import Findings

@@ -1,7 +1,5 @@
 """Check a trial with the names and conventions that its messages have turned out to use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from labrun.labs.raft.model.message_fields import Vocabulary

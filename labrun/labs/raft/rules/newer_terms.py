@@ -7,8 +7,6 @@ after its reply. A loop or a busy thread pool may send a round one by one, so a 
 ended also belongs to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

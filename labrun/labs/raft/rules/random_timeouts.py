@@ -5,8 +5,6 @@ server hears nothing before an election is its timeout, rounded up to the ticks 
 clock. Random timeouts can give the same number of ticks by chance, so the warning needs many, and all must be equal.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import statistics

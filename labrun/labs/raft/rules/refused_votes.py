@@ -5,8 +5,6 @@ also restart their timer for each newer term. So the warning needs a long silenc
 newer term. The unit of time is the longest timeout that any server has shown, as a follower or as a candidate.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Sequence

@@ -6,8 +6,6 @@ GetState are a fact, but a test asks too rarely to get them.
 GetState takes a lock, so the questions change the schedule. In virtual time only a hidden rerun asks them.
 """
 
-from __future__ import annotations
-
 from types import ModuleType
 from typing import Any
 

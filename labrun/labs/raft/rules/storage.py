@@ -1,7 +1,5 @@
 """The rules of stable storage: votes and entries are saved "before responding to RPCs", and snapshots only advance."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 

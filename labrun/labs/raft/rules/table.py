@@ -1,7 +1,5 @@
 """The table of the rules and warnings: what each one is about, and what breaking it can cost."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -1,7 +1,5 @@
 """The rules of terms (section 5.1): they never decrease, servers adopt newer ones, and refuse older ones."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 from labrpc.harness.wording import time_of

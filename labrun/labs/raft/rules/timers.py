@@ -5,8 +5,6 @@ so the warnings rely on the paper's shortest timeout, 150 ms, or on the timeouts
 threads, a delay can look like some of these mistakes, which are then only suspected.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from dataclasses import dataclass, field
 

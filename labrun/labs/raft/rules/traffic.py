@@ -1,7 +1,5 @@
 """Hints about messages that a Raft need not send."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from typing import Any
 

@@ -22,8 +22,6 @@ Limits: a variable whose field has an unusual name stays unknown unless the sour
 candidate's votes are known only by their name.
 """
 
-from __future__ import annotations
-
 import ast
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 The log is the list that grows in Start, votedFor the field that gets the candidate's number in RequestVote, and so on.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 

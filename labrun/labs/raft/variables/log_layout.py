@@ -3,8 +3,6 @@
 The log is the list or dict to which a leader adds an item with its term whenever Start accepts a command.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The paper's variables, and the names that solutions usually give their fields."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

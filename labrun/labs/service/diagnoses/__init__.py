@@ -7,8 +7,6 @@ No service can work on a faulty Raft. So a wrong step of the Raft comes first, u
 service well in this trial.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 from dataclasses import replace

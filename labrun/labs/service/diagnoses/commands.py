@@ -1,7 +1,5 @@
 """Diagnoses of a service that changes a command, which Raft's log and the Raft's later messages also contain."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import islice

@@ -1,7 +1,5 @@
 """The copies of a written value in the recorded fields of one server: when each appears, and when it vanishes."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Find the conditions that a service has checked, and the fields that it has changed, while it applied a log entry."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from itertools import islice

@@ -1,7 +1,5 @@
 """Find the recorded lines behind one RPC to a service: those that sent the request, and those of its handler."""
 
-from __future__ import annotations
-
 import ast
 import math
 from collections.abc import Iterable

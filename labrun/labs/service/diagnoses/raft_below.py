@@ -4,8 +4,6 @@ A Raft with a wrong step may still have served its service well in this trial. I
 service's own mistake.
 """
 
-from __future__ import annotations
-
 from operator import attrgetter
 
 from labrun.labs.raft.diagnoses import MISTAKES, stages

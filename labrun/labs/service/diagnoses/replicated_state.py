@@ -1,7 +1,5 @@
 """Find a change of a service's replicated state that has not come through the log, in labs 3 and 4."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labrun.labs.raft.apply_channel import receipts_in

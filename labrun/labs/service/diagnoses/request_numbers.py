@@ -1,7 +1,5 @@
 """Diagnoses of the ids and numbers by which the servers of a service recognise a repeated request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any

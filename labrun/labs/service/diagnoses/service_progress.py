@@ -1,7 +1,5 @@
 """Diagnoses of a key/value service whose operations are slow, or whose saved data grows."""
 
-from __future__ import annotations
-
 import bisect
 import statistics
 from collections import defaultdict

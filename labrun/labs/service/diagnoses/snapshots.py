@@ -4,8 +4,6 @@ A field is replicated if only the thread that reads applyCh changes it. A server
 index should have the same replicated fields as a server that has executed the log up to that index.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 from collections import defaultdict, deque

@@ -1,7 +1,5 @@
 """The stages of a clerk's operation, in labs 3 and 4. The first one that has not happened explains a hang."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import math

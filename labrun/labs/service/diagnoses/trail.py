@@ -4,8 +4,6 @@ A trail is a list of steps: the confirmation, each removal, and in part 4B the t
 with their lines, and its excerpts show the step that looks wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The next thing to write in a service that is still close to its skeleton, in labs 3 and 4."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ The stand-ins report each change of their term or role, as if GetState had been 
 that a connected leader has not applied proves that its service does not read applyCh.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Iterator
 

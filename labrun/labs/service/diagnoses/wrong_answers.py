@@ -3,8 +3,6 @@
 They need only the Calls and the log. The recording adds the lines.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Diagnoses of a wrong result whose operations are in the log: a server has executed a write twice, or not at all."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ The same detectors explain it in labs 3, 4A and 4B. `wrong_answers` looks at the
 at the thread that executes the log, and `trail` follows a value that was executed and then lost.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Make and read the lines of a service's walk. It begins with a `config_line` and a `start_line`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -5,8 +5,6 @@ lasts for a random time. In half of the walks, it also begins at a random time, 
 All shares and lengths are guesses.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import textwrap

@@ -5,8 +5,6 @@ A process contains the student's server together with its Raft, and reports thei
 and when the answer arrives.
 """
 
-from __future__ import annotations
-
 import functools
 from collections import Counter
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ The server and its Raft share the process, so the judge does not see their calls
 calls that the paper's rules need.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping
 from typing import Annotated, Any, ClassVar

@@ -12,8 +12,6 @@ ways, and runs the walks on the service's own Raft if it finds any:
    Raft (labrun.labs.service.stand_in.run).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Run a trial of a service in virtual time. A test with `controls_raft=True` gets the stand-in if that is possible."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Sequence
 from dataclasses import replace

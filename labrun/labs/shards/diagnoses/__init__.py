@@ -4,8 +4,6 @@ The detectors of labs 2 and 3 explain a mistake inside one group. This package a
 moves. A new `diagnosis` in any of its files gets a ShardedModel, and its family is PITFALL, DEFECT or SYMPTOM.
 """
 
-from __future__ import annotations
-
 from labrun.labs.raft import diagnoses as raft
 from labrun.labs.raft.diagnoses.stages import untrimmed_log
 from labrun.labs.service.diagnoses import (

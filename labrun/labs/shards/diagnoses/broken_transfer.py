@@ -3,8 +3,6 @@
 Each finding continues a sentence about the stopped shard (`stopped_shard`). Both need a recording.
 """
 
-from __future__ import annotations
-
 import math
 
 from kvraft._harness.operation import Operation

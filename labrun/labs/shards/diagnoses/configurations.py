@@ -3,8 +3,6 @@
 Lab 3's detectors come first, and explain a change that was lost or repeated.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The operations of a controller, in the form in which lab 3's detectors explain those of any service."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from labrun.labs.service.diagnoses.execution import Execution

@@ -1,7 +1,5 @@
 """Show the loop or the threads with which a server floods another group or the controller (labrun.run.floods)."""
 
-from __future__ import annotations
-
 import statistics
 from collections.abc import Iterator, Sequence
 

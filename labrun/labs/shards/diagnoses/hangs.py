@@ -4,8 +4,6 @@ Each group's servers work as in lab 3, the newest configuration reaches each gro
 (`stopped_shard`), and the clerk asks the owner's leader and accepts its reply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Say what keeps a group from the configuration that moves a shard (see `stopped_shard`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

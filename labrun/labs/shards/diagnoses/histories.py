@@ -3,8 +3,6 @@
 The lab's own tests keep their verdicts. So a passing trial may have a history that no correct solution produces.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from kvraft._harness.history import SHORT_SEARCH, judge

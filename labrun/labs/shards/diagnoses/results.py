@@ -1,7 +1,5 @@
 """Wrong results that only a sharded service can have, apart from a lost value (see shard_trail)."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace

@@ -4,8 +4,6 @@ The *holder* is the last group that has got the value: from the clerk, or with a
 holder, or on the move that takes the shard from there.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

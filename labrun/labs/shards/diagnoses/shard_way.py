@@ -4,8 +4,6 @@ Each solution has RPCs of its own for moving shards. So a value that a clerk has
 two groups carries the shard if its request or its reply contains that value.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import math

@@ -1,7 +1,5 @@
 """The models that the detectors of lab 4 get: the whole trial, and each group of Rafts with its service."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import math

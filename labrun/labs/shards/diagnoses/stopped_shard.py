@@ -6,8 +6,6 @@ last moment at which its group ran (`held_up_group`), and about the first second
 (`stuck_request`).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The request between two groups at which a shard's move has stood still."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

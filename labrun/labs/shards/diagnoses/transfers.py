@@ -1,7 +1,5 @@
 """The lines behind a message between two groups: where its sender has made it, and where its receiver has taken it."""
 
-from __future__ import annotations
-
 import math
 
 from labrun.labs.service.diagnoses.execution import Execution

@@ -1,7 +1,5 @@
 """The plan of the hunt for each part of lab 4. Both also have written scenarios of lab 3."""
 
-from __future__ import annotations
-
 from labrun.hunt.plan import Plan
 from labrun.labs.service.hunt.walks import LIMITS, ServiceWalks
 from labrun.labs.service.scenarios import operations, snapshots, stalls

@@ -5,8 +5,6 @@ group while it hands over or receives a shard. Some walks hold a message of one 
 shard, and some shut down a group that has handed over its shards, and go on without it.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from random import Random

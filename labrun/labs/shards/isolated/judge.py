@@ -3,8 +3,6 @@
 A process of part 4B also contains the clerk of the controller that its server or clerk uses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

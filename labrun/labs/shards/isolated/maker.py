@@ -1,7 +1,5 @@
 """Make a server or a clerk of part 4B in a process of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

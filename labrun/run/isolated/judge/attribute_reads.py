@@ -4,8 +4,6 @@ The result of that test depends on the solution's design, so the grader does not
 (labgrade.results.hidden_reads).
 """
 
-from __future__ import annotations
-
 import ast
 import functools
 import os

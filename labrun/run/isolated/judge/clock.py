@@ -1,7 +1,5 @@
 """The base classes of the judge's clocks (shared_clock, real_clock) and of its connections to server processes."""
 
-from __future__ import annotations
-
 import signal
 import socket
 import time

@@ -22,8 +22,6 @@ snapshot 1 MB. Any other message may have 8 MB in real time; in virtual time, al
 (labrun.run.isolated.protocol.frames).
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Sequence
 from typing import Any, ClassVar, NoReturn, Protocol, runtime_checkable

@@ -7,8 +7,6 @@ A server process has the connection to the judge, and no other open file. It lea
 together with the processes that it has started.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import os

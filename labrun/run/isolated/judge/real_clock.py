@@ -6,8 +6,6 @@ messages of the processes. A process that does not read delays no other: the jud
 A failure proves nothing if the machine does not keep up, so the clock notes when the judge is held up (`standstills`).
 """
 
-from __future__ import annotations
-
 import contextlib
 import select
 import time

@@ -1,7 +1,5 @@
 """The judge's handling of reports from server processes: exceptions, warnings, output, and facts for diagnoses."""
 
-from __future__ import annotations
-
 import builtins
 import sys
 import warnings

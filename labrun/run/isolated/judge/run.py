@@ -3,8 +3,6 @@
 All trials of a session share a launcher for each kind of time, which `close` ends.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

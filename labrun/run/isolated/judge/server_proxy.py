@@ -4,8 +4,6 @@ The scheduler calls `ServerProxy.take` between two threads, so this method must 
 thread of the judge's world (labrun.run.isolated.judge.thread_pool), which waits in the network.
 """
 
-from __future__ import annotations
-
 import functools
 import itertools
 import sys

@@ -7,8 +7,6 @@ No message is dated before the start of its sender's turn, so lying about the ti
 not hand back control, ends, or sends anything else fails the trial (Died).
 """
 
-from __future__ import annotations
-
 import itertools
 import socket
 import struct

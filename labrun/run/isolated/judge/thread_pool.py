@@ -1,7 +1,5 @@
 """A pool of threads in the judge's world. They carry the Calls and other requests of the server processes."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -3,8 +3,6 @@
 The judge has no class of the submission. So a server process sends plain data, and a Copy for each other object.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 from collections import deque

@@ -1,7 +1,5 @@
 """A connection that carries the messages of labrun.run.isolated.protocol.frames over a socket."""
 
-from __future__ import annotations
-
 import socket
 from typing import Any
 

@@ -12,8 +12,6 @@ CPU time in ns instead of a status, or 0 if the system does not tell.
     end      kill this process, and wait for its end
 """
 
-from __future__ import annotations
-
 import struct
 
 COMMAND = struct.Struct("!qcq")

@@ -24,8 +24,6 @@ Declare tells the judge which fields a message has, for the paper's rules and th
 server hand to each other travel as a `box`. A lab's own messages travel inside LabRequest and LabEvent.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import operator

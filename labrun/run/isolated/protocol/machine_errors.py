@@ -4,8 +4,6 @@ A solution can raise the same errors, and can write anything to its process's co
 a socket of its own, which the process closes before the first line of the solution runs.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 from os import close, write  # a world may replace the module's functions

@@ -6,8 +6,6 @@ dataclass with the same fields (`stand_in`), which has no methods and no line of
 nothing, or wrong fields, some rules cannot be checked, and the report names them.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import keyword

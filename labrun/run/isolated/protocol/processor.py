@@ -3,8 +3,6 @@
 Only one of these processes runs at a time. Switching to a process on another core takes ten times as long.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import random

@@ -11,8 +11,6 @@ carries the time in ns at which it was sent, or at which it arrives.
 The messages are those of labrun.run.isolated.protocol.frames, whose Connection also carries the turns.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

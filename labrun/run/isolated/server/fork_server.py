@@ -9,8 +9,6 @@ The fork server ends when the connection is closed. labrun.run.isolated.server.r
 time, and labrun.run.isolated.server.virtual_server for those in virtual time.
 """
 
-from __future__ import annotations
-
 import contextlib
 import copy
 import gc

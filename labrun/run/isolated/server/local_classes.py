@@ -5,7 +5,6 @@ sends such a message has the class, and the one that receives it does not. Both 
 executes the class statement again, without its function.
 """
 
-from __future__ import annotations
 import __future__
 
 import ast

@@ -1,7 +1,5 @@
 """The part of a server process that a lab may replace: how it calls the solution's function for a role."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping
 from typing import Any, ClassVar, Protocol

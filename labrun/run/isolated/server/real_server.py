@@ -8,8 +8,6 @@ The main thread loads the solution and calls Make. One thread reads from the con
 solution. Other threads answer all other questions.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import queue

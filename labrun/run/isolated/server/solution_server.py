@@ -4,8 +4,6 @@ Both sides of a call run the same solution, so a message's class is found by its
 caller has defined it, its statement is executed again (labrun.run.isolated.server.local_classes).
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import io

@@ -4,8 +4,6 @@
 - A Persister sends each save to the judge, in the order of the saves.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import Callable

@@ -5,8 +5,6 @@ solution, and answers the judge's questions (labrun.run.isolated.server.solution
 connection. After Kill it waits for the solution's threads to end, reports those that do not, and exits.
 """
 
-from __future__ import annotations
-
 import contextlib
 import functools
 import gc

@@ -1,7 +1,5 @@
 """Solutions and policies for tests that grade, and the grades that they get."""
 
-from __future__ import annotations
-
 import json
 import sys
 from pathlib import Path

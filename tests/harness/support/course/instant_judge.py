@@ -1,7 +1,5 @@
 """Grade without processes, for tests of what happens before and after the trials."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from unittest.mock import MagicMock

@@ -1,7 +1,5 @@
 """A small course with a deadline and a penalty for each day. Its helpers follow one student, Ada Bos."""
 
-from __future__ import annotations
-
 import re
 from datetime import datetime
 

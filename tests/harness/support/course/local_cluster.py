@@ -1,7 +1,5 @@
 """A Dask cluster on this machine, and a grading that loses a worker and the scheduler."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

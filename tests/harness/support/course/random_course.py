@@ -4,8 +4,6 @@ The names of files follow the platforms' sources, and use nothing of the grader:
 mod/assign/classes/downloader.php of Moodle. The statuses follow mod/assign/gradingtable.php.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import json

@@ -1,7 +1,5 @@
 """A course that records its downloads and commands, so that another version of the grader can repeat them."""
 
-from __future__ import annotations
-
 import contextlib
 import csv
 import functools

@@ -1,7 +1,5 @@
 """The marker `needs_sandbox` for tests that grade submissions."""
 
-from __future__ import annotations
-
 import functools
 
 import pytest

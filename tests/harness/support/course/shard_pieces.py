@@ -1,7 +1,5 @@
 """The files of lab 4's pieces as students hand them in, and short tests for them."""
 
-from __future__ import annotations
-
 from conftest import REPOSITORY
 from support.paths import SOLUTIONS
 

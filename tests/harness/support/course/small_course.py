@@ -1,7 +1,5 @@
 """A course whose commands run without processes, for tests of the path from the class list to the uploads."""
 
-from __future__ import annotations
-
 import csv
 import glob
 import html

@@ -1,7 +1,5 @@
 """The habits of the staff in generated terms: it imports each named upload once, and copies files without their times."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,7 +1,5 @@
 """Folders and archives that stand for submissions."""
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 

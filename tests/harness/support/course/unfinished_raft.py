@@ -1,7 +1,5 @@
 """A plain Raft of which a student has written only some steps. `without` returns its source."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """The record of a broken solution, and the records of the mistakes that other tables already have."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 from support.changes import write_raft

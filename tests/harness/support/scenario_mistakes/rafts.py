@@ -1,7 +1,5 @@
 """The mistakes for the written scenarios of lab 2, as edits of tools/correct_rafts/plain_raft.py."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The mistakes for the written scenarios of labs 3 and 4, as edits of tools/traps/services."""
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of the limits on a course's files: the class list, the groups and the policy."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that only the lab's files, and those that a course needs, leave the packages."""
 
-from __future__ import annotations
-
 import shutil
 import zipfile
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of the grading policy: its keys and errors, the scores, and the explanation for students."""
 
-from __future__ import annotations
-
 import fcntl
 import re
 import shutil

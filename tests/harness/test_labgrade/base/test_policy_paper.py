@@ -1,7 +1,5 @@
 """Tests of the policy key `paper`: broken rules are ignored, reported, or cost points."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

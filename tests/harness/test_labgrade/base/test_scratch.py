@@ -1,7 +1,5 @@
 """Tests of scratch folders: they are removed however their process ends, and nothing else is."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal

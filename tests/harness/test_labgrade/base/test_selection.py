@@ -1,7 +1,5 @@
 """pytest's runs, --check and the grader run the same tests, and agree on each verdict."""
 
-from __future__ import annotations
-
 import json
 import random
 import shlex

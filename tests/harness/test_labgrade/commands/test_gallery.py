@@ -1,7 +1,5 @@
 """Tests of the gallery: each broken solution has a complete docstring, and is caught and explained as it says."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from pathlib import Path

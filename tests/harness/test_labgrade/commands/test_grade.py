@@ -1,7 +1,5 @@
 """Tests of `labgrade grade` with hostile submissions, interruptions and options."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests of repeated gradings: late and changed submissions, more trials, interruptions, and damaged files."""
 
-from __future__ import annotations
-
 import csv
 import errno
 import fcntl

@@ -1,7 +1,5 @@
 """Tests that submissions gain no points by cheating, and lose none on a busy machine."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Tests of --which-half, in pytest and in the grader."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

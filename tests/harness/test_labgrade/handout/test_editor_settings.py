@@ -1,7 +1,5 @@
 """Tests of a handout in an editor. They run the commands of VS Code, with the options in the handout's own settings."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

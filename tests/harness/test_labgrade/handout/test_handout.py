@@ -1,7 +1,5 @@
 """Tests of the handout: it is complete, contains no solution, and its skeleton fails as it should."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests that an update stays in its folder, and that a full disk is named."""
 
-from __future__ import annotations
-
 import errno
 import hashlib
 import json

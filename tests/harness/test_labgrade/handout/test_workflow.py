@@ -1,7 +1,5 @@
 """Tests of the GitHub workflow: its updates and its exit status."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests of Gradescope's "Export Submissions": each folder gets the students and the time that the YAML file has."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of Moodle's statuses: lateness stays with the graded file, and unknown words are asked about."""
 
-from __future__ import annotations
-
 import csv
 import io
 from datetime import datetime

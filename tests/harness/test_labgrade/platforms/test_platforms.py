@@ -1,7 +1,5 @@
 """Tests of a whole course: classes as Moodle and Canvas export them, scores for importing there, and pages."""
 
-from __future__ import annotations
-
 import csv
 import json
 import os

@@ -1,7 +1,5 @@
 """Tests of the grader's HTML pages, written from grades that no trial has produced."""
 
-from __future__ import annotations
-
 import html
 import re
 from pathlib import Path

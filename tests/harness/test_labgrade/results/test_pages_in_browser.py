@@ -3,8 +3,6 @@
 The first tests use grades that no trial has produced. The others share one class that the commands have graded.
 """
 
-from __future__ import annotations
-
 import contextlib
 import csv
 import io

@@ -1,7 +1,5 @@
 """Tests that trouble of the machine leaves a trial without a verdict, and that a submission's own errors do not."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Tests of grading on a cluster of Dask, with local processes, of which some are killed."""
 
-from __future__ import annotations
-
 import json
 import logging
 import socket

@@ -1,7 +1,5 @@
 """Tests of the sandbox: real code tries everything that a submission must not do, and fails."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 import errno

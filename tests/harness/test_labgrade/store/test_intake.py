@@ -1,7 +1,5 @@
 """Tests of class folders: exports of Moodle and Canvas, files that are no submissions, and moved folders."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Tests that results follow the class list, the files and the installed packages; and of regrade, remove and assign."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """In random courses with odd names, statuses and titles, each student gets the right score or a question, and never another score."""
 
-from __future__ import annotations
-
 import csv
 import random
 import re

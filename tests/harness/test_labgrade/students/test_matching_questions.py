@@ -1,7 +1,5 @@
 """Tests that the grader believes the platform, asks where it does not know, and that each answer works."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

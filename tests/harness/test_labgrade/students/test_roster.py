@@ -1,7 +1,5 @@
 """Tests of class lists in many formats: scores are written back in the format of the list."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

@@ -1,7 +1,5 @@
 """Tests of resubmissions: the attempt that a student or a team handed in last is graded, or the grader asks."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

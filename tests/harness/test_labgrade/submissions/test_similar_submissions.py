@@ -1,7 +1,5 @@
 """Tests of labgrade.submissions.similar_submissions, which finds submissions with the same code apart from names, comments and layout."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of all kinds of submissions: each one is accepted, or rejected with a reason, and does no harm."""
 
-from __future__ import annotations
-
 import bz2
 import errno
 import gzip

@@ -1,7 +1,5 @@
 """Tests that the stacks of other threads are copied, and that copying cannot end the process."""
 
-from __future__ import annotations
-
 import gc
 import subprocess
 import sys

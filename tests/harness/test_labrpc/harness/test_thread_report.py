@@ -1,7 +1,5 @@
 """Tests of the reports on threads and locks, which are the same on real threads and in virtual time."""
 
-from __future__ import annotations
-
 import re
 import runpy
 import sys

@@ -1,7 +1,5 @@
 """Tests of the explanation of "can't start new thread". A mock refuses the threads, so the machine never lacks any."""
 
-from __future__ import annotations
-
 import re
 import runpy
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of labrpc.harness.wording."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

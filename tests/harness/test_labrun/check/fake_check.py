@@ -1,7 +1,5 @@
 """Run --check in no time: its queue, results and output are real, and its jobs and its clock are imitated."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path

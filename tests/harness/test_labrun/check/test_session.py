@@ -1,7 +1,5 @@
 """Tests of `pytest --check` with real processes. Each run ends with a finding or Ctrl-C, long before its time is over."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

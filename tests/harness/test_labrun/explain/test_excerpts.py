@@ -3,8 +3,6 @@
 Python's own tracing of the function, without the lab's hooks, tells which lines have run.
 """
 
-from __future__ import annotations
-
 import random
 import re
 import sys

@@ -1,7 +1,5 @@
 """Tests of --inspect, alone and as a part of --check."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

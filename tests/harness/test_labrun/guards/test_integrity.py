@@ -1,7 +1,5 @@
 """Tests that a solution which changes the harness fails, and that its changes are undone."""
 
-from __future__ import annotations
-
 import pytest
 
 from conftest import REPOSITORY, Lab

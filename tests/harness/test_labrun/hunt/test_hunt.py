@@ -1,7 +1,5 @@
 """Tests of --hunt, which finds scenarios that break a solution, shrinks them, and prints them as a lab test."""
 
-from __future__ import annotations
-
 import gc
 import json
 import shlex

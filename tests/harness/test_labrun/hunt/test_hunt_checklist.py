@@ -1,7 +1,5 @@
 """Tests of the checklist, and of the written scenarios as items of pytest."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

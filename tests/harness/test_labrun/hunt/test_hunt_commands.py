@@ -1,7 +1,5 @@
 """Tests that a hunt's printed command repeats its failure in a folder that has only the solution."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Tests of stalled threads: where they stall, what the rules make of them, and how a report explains them."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that the lab behaves like a checkout when it lies among the libraries. `.ci/wheel` installs a real wheel."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

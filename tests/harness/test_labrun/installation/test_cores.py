@@ -1,7 +1,5 @@
 """Tests of how many cores the check and the grader use in a container."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

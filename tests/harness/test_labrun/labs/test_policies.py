@@ -1,7 +1,5 @@
 """Tests of the built-in policies: each grades its part, fits into Gradescope's time, and can be named by its part."""
 
-from __future__ import annotations
-
 import json
 import re
 import zipfile

@@ -1,7 +1,5 @@
 """Tests of `--report DIR`: the record of every trial, even if the run is killed, and the logs of failures."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

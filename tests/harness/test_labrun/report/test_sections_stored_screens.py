@@ -1,7 +1,5 @@
 """The last screens of failures in all labs are those in tests/harness/screens/, word for word."""
 
-from __future__ import annotations
-
 import pytest
 
 from screens import STORED, Failure

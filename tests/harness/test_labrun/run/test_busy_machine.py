@@ -1,7 +1,5 @@
 """Tests that a failure gets the cause `load` if a busy machine may have caused it, and only then."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of the names of tests, and of the names of their files."""
 
-from __future__ import annotations
-
 import itertools
 import random
 import re

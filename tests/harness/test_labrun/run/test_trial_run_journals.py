@@ -1,7 +1,5 @@
 """Tests of journals in pytest runs: kept from the start, or made by repeating a failed trial."""
 
-from __future__ import annotations
-
 import gc
 import json
 import os

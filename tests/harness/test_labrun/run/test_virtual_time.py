@@ -1,7 +1,5 @@
 """Tests of --sim and --sim-check, which run the lab's own tests in virtual time."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of `--race` with Rafts: which races it finds, and what a report shows."""
 
-from __future__ import annotations
-
 import textwrap
 from pathlib import Path
 

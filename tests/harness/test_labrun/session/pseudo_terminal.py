@@ -1,7 +1,5 @@
 """Run pytest in a real pseudo-terminal of 80 by 24, as a student does."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """Tests of the rules that find the Raft in a folder, and of files that Python cannot read."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that pytest and the grader find the three pieces of lab 4, let them import each other, and compare them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

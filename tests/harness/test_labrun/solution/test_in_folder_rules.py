@@ -122,6 +122,12 @@ def test_skeleton_of_an_earlier_release_is_the_labs(folder_of):
     assert (folder.is_unchanged(piece, "raft.py"), folder.is_unchanged(RAFT, "raft.py")) == (True, False)
 
 
+def test_skeleton_with_the_future_import_of_earlier_releases_is_the_labs(folder_of):
+    docstring, rest = (REPOSITORY / "raft/skeleton.py").read_text().split("\nimport ", 1)
+    folder = folder_of({"raft.py": f"{docstring}\nfrom __future__ import annotations\n\nimport {rest}"})
+    assert folder.is_unchanged(RAFT, "raft.py")
+
+
 def test_reference_is_not_the_labs_in_a_handout(folder_of, monkeypatch):
     monkeypatch.setattr("labrun.solution.in_folder.has_references", lambda: False)
     assert not folder_of({"raft.py": f"{REFERENCE}# Ada"}).is_unchanged(RAFT, "raft.py")

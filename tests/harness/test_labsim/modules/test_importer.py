@@ -1,7 +1,5 @@
 """Tests of imports in a world: what they find, and that they change nothing outside."""
 
-from __future__ import annotations
-
 import builtins
 import contextlib
 import dataclasses

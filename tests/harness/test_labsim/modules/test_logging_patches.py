@@ -1,7 +1,5 @@
 """Tests that lines of logging leave a world's schedule as it is."""
 
-from __future__ import annotations
-
 import pytest
 
 from labsim import World

@@ -1,7 +1,5 @@
 """Ordinary Python means the same in a world: imports in threads, builtins, dates, pickle, libraries and `atexit`."""
 
-from __future__ import annotations
-
 import atexit
 import builtins
 import datetime

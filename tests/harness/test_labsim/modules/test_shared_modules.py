@@ -1,7 +1,5 @@
 """Tests of modules that a process executes once for all worlds."""
 
-from __future__ import annotations
-
 import gc
 import time
 import weakref

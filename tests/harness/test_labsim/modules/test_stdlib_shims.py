@@ -3,8 +3,6 @@
 They show what a program may rely on. DIFFERENCES lists the intended differences, with their reasons.
 """
 
-from __future__ import annotations
-
 import gc
 import importlib.util
 import unittest

@@ -1,7 +1,5 @@
 """Tests of deep reads: with blocks, the race detector finds the same races as with a walk through every element."""
 
-from __future__ import annotations
-
 import sys
 import weakref
 from pathlib import Path

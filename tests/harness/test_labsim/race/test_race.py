@@ -1,7 +1,5 @@
 """Tests of the race detector: which accesses it records, which of them race, and what a report says."""
 
-from __future__ import annotations
-
 import random
 import re
 from collections.abc import Callable

@@ -4,8 +4,6 @@ Each program consists of steps for its threads. A model goes through all possibl
 same steps as ordinary Python with many seeds. Both must give the same set of logs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

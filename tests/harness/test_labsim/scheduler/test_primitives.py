@@ -4,8 +4,6 @@ Each function with `behaviour` is an ordinary program that asserts how Python be
 loaded into a world, and the function of the same name runs there.
 """
 
-from __future__ import annotations
-
 import _thread
 import contextvars
 import copy

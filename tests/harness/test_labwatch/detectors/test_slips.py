@@ -1,7 +1,5 @@
 """Tests of the slips that the source alone shows: each kind is found, and code with a purpose is not."""
 
-from __future__ import annotations
-
 import textwrap
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of the detectors of waits, mostly in an instructor's own lab whose server has one thread that does jobs."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 

@@ -1,7 +1,5 @@
 """Add code to a solution that looks suspicious and changes nothing."""
 
-from __future__ import annotations
-
 import ast
 import copy
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of labwatch.findings: which findings are shown, and that the explanations make no false statements."""
 
-from __future__ import annotations
-
 import ast
 import re
 

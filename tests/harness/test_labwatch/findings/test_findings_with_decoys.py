@@ -1,7 +1,5 @@
 """Tests that code which looks suspicious and changes nothing does not change the explanation of a failure."""
 
-from __future__ import annotations
-
 import ast
 import re
 import shutil
@@ -110,9 +108,9 @@ def test_facts_about_a_service_quote_its_own_server_py(tmp_path):
     assert count == 1
     (service / "server.py").write_text(text)
     (raft := tmp_path / "mine/server.py").parent.mkdir()
-    future = "from __future__ import annotations\n"
+    first_import = "import io\n"
     conditions = "def unused(self):\n" + "    if self.ofTheRaft: pass\n" * 200
-    raft.write_text(changed(REFERENCE, {future: future + conditions}))
+    raft.write_text(changed(REFERENCE, {first_import: first_import + conditions}))
     settings = TrialSettings(
         solutions(raft, service), REPOSITORY / "tests/test_3a.py", "TestBasic3A", 1, is_hidden=True
     )

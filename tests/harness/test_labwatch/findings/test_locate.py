@@ -1,7 +1,5 @@
 """Tests of the facts below a failure's message: for each kind of mistake, they lead to the faulty line."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

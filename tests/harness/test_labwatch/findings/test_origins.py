@@ -1,7 +1,5 @@
 """The origins of values in correct solutions. The stored screens have those in failures."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun import HOME

@@ -1,7 +1,5 @@
 """Tests that a view can be shared, and that the picture can be used without a mouse and in a narrow window."""
 
-from __future__ import annotations
-
 import shutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that the labels of a picture agree with the journal, the fields, and each other."""
 
-from __future__ import annotations
-
 import random
 import re
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Tests of the servers' fields and logs in the picture of a trial, in headless Chromium."""
 
-from __future__ import annotations
-
 import json
 import random
 from dataclasses import replace

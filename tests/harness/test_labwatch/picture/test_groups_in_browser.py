@@ -1,7 +1,5 @@
 """Tests of the picture of a trial with several groups, and of its tracks, in headless Chromium."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 

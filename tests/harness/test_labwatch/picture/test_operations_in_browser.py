@@ -1,7 +1,5 @@
 """Tests of following a client's operation in the picture, and of the network that it meets."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of labwatch.picture: roles and terms, labels of messages, alarms, and the page as a file."""
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import json

@@ -1,7 +1,5 @@
 """Tests of the picture of a trial in headless Chromium."""
 
-from __future__ import annotations
-
 import base64
 import json
 import zlib

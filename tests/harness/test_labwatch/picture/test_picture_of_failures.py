@@ -1,7 +1,5 @@
 """Tests in Chromium that a picture agrees with the report of its failure, and shows what the scenario has done."""
 
-from __future__ import annotations
-
 import itertools
 import re
 

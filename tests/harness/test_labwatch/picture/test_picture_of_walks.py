@@ -1,7 +1,5 @@
 """Tests of the picture of a walk: the clerks' Calls, and the logs of the stand-ins for Raft."""
 
-from __future__ import annotations
-
 import marshal
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of the index of a solution's source: paths and names, dead code, and locks."""
 
-from __future__ import annotations
-
 import os
 import runpy
 import sys

@@ -1,7 +1,5 @@
 """Tests of the recording of changes: what it contains, and that it neither calls nor changes the solution."""
 
-from __future__ import annotations
-
 import gc
 import random
 import sys

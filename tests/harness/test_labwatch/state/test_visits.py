@@ -1,7 +1,5 @@
 """Tests of the identity of a line's visit, and of the facts that an excerpt may combine. The clock stands still."""
 
-from __future__ import annotations
-
 import pytest
 
 from labwatch.findings.evidence import Evidence

@@ -1,7 +1,5 @@
 """Tests of the words for a trial with several groups, in columns and in the data of a picture."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.labs.raft.narrator import RaftNarrator

@@ -1,7 +1,5 @@
 """Tests of the columns and the picture of a protocol that labwatch does not know."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """Tests of labwatch.views.text_timeline, which prints the events of a trial in columns."""
 
-from __future__ import annotations
-
 import functools
 import re
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Tests of --watch: which changes a name selects, and where they are printed."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

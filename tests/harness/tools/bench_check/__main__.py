@@ -8,8 +8,6 @@ Without a command, it runs `lists`. Tune the check with `kinds`, and judge the r
 with `first --set-aside`.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 

@@ -3,8 +3,6 @@
 The check runs in a terminal, and ends as soon as it prints its first report.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import pty

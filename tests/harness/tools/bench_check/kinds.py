@@ -7,8 +7,6 @@ For each part and kind, the table has the seconds that the kind has used, the mi
 no other kind has found in its time. A failure of a plain test counts for `race` and `isolated` without a run.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import multiprocessing

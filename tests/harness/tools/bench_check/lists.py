@@ -5,8 +5,6 @@ Each mistake has a regular expression that recognises its finding. A finding cou
 mistake counts once. All other findings count as duplicates or side effects.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

@@ -1,7 +1,5 @@
 """The mistakes with which the benchmarks measure a check. A third of each set is set aside, and all of `blind`."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Iterator
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Each one usually passes the tests in one process. The shared state is written so
 variables (labrun.solution.shared_state) misses it, because any trial gives that warning.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import NamedTuple
 

@@ -27,8 +27,6 @@ With --without-each, the tool explains each failure again with one detector or h
 screens that change, and those that lose or gain the mutated function or line.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import shlex

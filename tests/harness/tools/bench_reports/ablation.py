@@ -1,7 +1,5 @@
 """Count for each detector and heuristic the screens that it makes better or worse."""
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """Run a solution with a planted mistake, and score its final screen."""
 
-from __future__ import annotations
-
 import ast
 import difflib
 import re

@@ -1,7 +1,5 @@
 """Plant a second, quiet mistake beside a failure's mistake, and count how often it displaces the true cause."""
 
-from __future__ import annotations
-
 import re
 import tempfile
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """The detectors and heuristics that can be switched off, and a plugin that explains a failure without each in turn."""
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import importlib

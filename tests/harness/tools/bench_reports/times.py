@@ -1,7 +1,5 @@
 """Compare the CPU time of a failing test with that of the same test without the mistake, stage by stage."""
 
-from __future__ import annotations
-
 import json
 import statistics
 import tempfile

@@ -11,8 +11,6 @@ alternate for each seed, so that background load affects both equally. The last 
 different run, which may take twice as long.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import functools

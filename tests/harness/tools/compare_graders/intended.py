@@ -1,7 +1,5 @@
 """The differences that each version of the grader is meant to have from the version before it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The outcome of a term with one version of the grader, and the differences between two outcomes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from enum import Enum

@@ -3,8 +3,6 @@
 The outcomes are pickles that only this tool writes and reads.
 """
 
-from __future__ import annotations
-
 import contextlib
 import pickle
 import random

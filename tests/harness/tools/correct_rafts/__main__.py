@@ -8,8 +8,6 @@
 The tool shrinks each false alarm to the design variations that cause it. The exit status is 1 if it finds any.
 """
 
-from __future__ import annotations
-
 import argparse
 import functools
 import shlex

@@ -1,7 +1,5 @@
 """Variations of the algorithm. Each one is safe; a comment says why, unless the paper or the dissertation does."""
 
-from __future__ import annotations
-
 import re
 
 from .variation import Variation

@@ -1,7 +1,5 @@
 """Variations of a Raft's data: other structures, fields that nothing reads, and other names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from .variation import Variation

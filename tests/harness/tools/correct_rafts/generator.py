@@ -1,7 +1,5 @@
 """Choose the variations of a Raft from a seed."""
 
-from __future__ import annotations
-
 import importlib.util
 from collections.abc import Collection
 from random import Random

@@ -1,7 +1,5 @@
 """Run a generated Raft as its author or a grader would, and return the lab's failures and findings."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Variations of a Raft's Python: features of the language, the standard library, and popular libraries."""
 
-from __future__ import annotations
-
 import re
 
 from .variation import Variation

@@ -1,7 +1,5 @@
 """A change that keeps the plain Raft correct, and the files of a Raft with several such changes."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Callable, Mapping, Sequence

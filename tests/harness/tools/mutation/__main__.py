@@ -9,8 +9,6 @@ Rerun an interrupted command to resume. The exit status is 1 if a change survive
 if a listed change no longer exists or no longer survives.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import difflib

@@ -13,8 +13,6 @@
 A change that only removes the first assignment of a name is left out, because a NameError says nothing about the lab.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 import functools

@@ -4,8 +4,6 @@
 a cause points to each function in which it names a line.
 """
 
-from __future__ import annotations
-
 import ast
 import difflib
 import re

@@ -1,7 +1,5 @@
 """Run a hunt as a student does, in any version of the lab, and say what it has found."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

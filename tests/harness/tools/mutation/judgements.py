@@ -7,8 +7,6 @@
 A harmless change makes another correct solution, which no step may report. The judgements are model-labelled.
 """
 
-from __future__ import annotations
-
 import tomllib
 from pathlib import Path
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Measure a solution's changes, and run only what the results on disk do not answer."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The report of a measurement: the table, the times, the changes that pass, and outdated judgements."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from statistics import median

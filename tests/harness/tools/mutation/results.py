@@ -1,7 +1,5 @@
 """The findings for a solution's changes, kept in a file so that a measurement can be interrupted and continued."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

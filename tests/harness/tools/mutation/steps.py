@@ -4,8 +4,6 @@ One trial with the paper's rules serves three steps, because the rules only obse
 verdict of `--paper`, and the warnings. The limits of the tests count CPU time.
 """
 
-from __future__ import annotations
-
 import builtins
 import contextlib
 import gc

@@ -1,7 +1,5 @@
 """A solution to change, and its copies with one change each."""
 
-from __future__ import annotations
-
 import contextlib
 import re
 import tempfile

@@ -10,8 +10,6 @@ The exit status is 1 if any seed misses a trap. It is also 1 if a report does no
 known_misses.py lists that trap.
 """
 
-from __future__ import annotations
-
 import argparse
 import multiprocessing
 import sys

@@ -1,7 +1,5 @@
 """Run one test or one written scenario on a solution in this process, as the first round of --check does."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import NamedTuple

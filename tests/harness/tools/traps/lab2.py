@@ -1,7 +1,5 @@
 """The traps of docs/assignment.md, as edits of the generator's plain Raft (tools.correct_rafts)."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ..correct_rafts.generator import named

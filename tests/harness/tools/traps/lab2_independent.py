@@ -1,7 +1,5 @@
 """The traps of parts 2C and 2D twice more, in two further designs (staff/solutions/trap_designs/)."""
 
-from __future__ import annotations
-
 import tomllib
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Plant one trap, and look for it. A pool's processes cannot import these names from a package's `__main__`."""
 
-from __future__ import annotations
-
 import tempfile
 from pathlib import Path
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A screen leads to a mistake if it has FILE:LINE of a function that the mistake h
 (`Planted.missing`). It must not have an internal error, or a line of a reference solution.
 """
 
-from __future__ import annotations
-
 import ast
 import difflib
 import os

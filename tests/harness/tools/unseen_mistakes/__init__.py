@@ -11,8 +11,6 @@ lab's tests with seed 1; the walks were developed with them. Those with f are in
 These 24 are the set `blind` of `bench_check`, which gives the README's figure.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

@@ -6,8 +6,6 @@ Each mistake gets one hunt in one process, in a folder without earlier failures.
 machine, so run no more hunts at once than the machine has idle cores.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tempfile

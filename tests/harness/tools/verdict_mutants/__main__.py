@@ -11,8 +11,6 @@ The same seed selects the same mutants, as long as their statements still exist.
 tests: a mutant may change only the wording of a message, or have no effect.
 """
 
-from __future__ import annotations
-
 import argparse
 import queue
 import sys

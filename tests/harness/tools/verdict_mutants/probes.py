@@ -3,15 +3,13 @@
 Unlike a tracer such as coverage.py, a probe costs no time in other code, and also works in the processes of a test.
 """
 
-from __future__ import annotations
-
+import ast
 from collections.abc import Container, Iterator
 from pathlib import Path
 
 from ..mutation.changes import add_probes
 
 TEST_VARIABLE = "REACHING_TEST"  # of the environment. A test's own pytest would overwrite PYTEST_CURRENT_TEST
-FUTURE_IMPORT = "from __future__ import annotations\n"
 
 # The probe imports nothing of this tool, because a handout has only the lab's packages.
 PROBE = """
@@ -30,9 +28,10 @@ def _reached(line, noted=set(), os=__import__("os")):
 def with_probes(file: str, source: str, lines: Container[int], notes: Path) -> str:
     """Return the source of a file, with probes in some lines that write to the file `notes`."""
     probe = PROBE.format(variable=TEST_VARIABLE, notes=str(notes), file=file)
-    docstring, future_import, code = add_probes(source, "_reached", lines).partition(FUTURE_IMPORT)
-    assert future_import, f"{file} lacks {FUTURE_IMPORT}"
-    return docstring + future_import + probe + code
+    code = add_probes(source, "_reached", lines)
+    end_of_docstring = ast.parse(code).body[0].end_lineno
+    rows = code.splitlines(keepends=True)
+    return "".join([*rows[:end_of_docstring], probe, *rows[end_of_docstring:]])
 
 
 def read_notes(notes: Path) -> Iterator[tuple[str, int, str]]:

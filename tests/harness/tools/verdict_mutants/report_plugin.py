@@ -1,7 +1,5 @@
 """A pytest plugin that names the running test for the probes, and writes each phase of each test to reports.jsonl."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Run the quick tests in a copy of the project: once with probes, and then for each mutant."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

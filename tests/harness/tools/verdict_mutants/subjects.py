@@ -1,7 +1,5 @@
 """The functions that decide verdicts and points, and their mutants."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from fnmatch import fnmatchcase

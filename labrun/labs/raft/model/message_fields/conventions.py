@@ -1,7 +1,5 @@
 """The differences between the values in a solution's messages and the paper's. `learning` finds them in a trial."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Read the paper's fields from the encoded messages of a solution's class."""
 
-from __future__ import annotations
-
 import contextlib
 import functools
 from collections import defaultdict

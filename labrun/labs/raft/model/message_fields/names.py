@@ -6,8 +6,6 @@ with an unknown word has no meaning, and neither has a name that solutions use f
 `Ok`.
 """
 
-from __future__ import annotations
-
 import functools
 import re
 

@@ -1,7 +1,5 @@
 """The kinds and fields of all messages in a trial."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 

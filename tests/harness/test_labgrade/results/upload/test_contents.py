@@ -1,7 +1,5 @@
 """Tests of what a grading returns: the files to upload, the feedback pages, and the things left for the staff to do."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of courses with a lab 3 of their own, and of students with a module `kvraft`: both precede the lab's."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """applyCh is found by the way that its object takes, and not by a name."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.labs.raft.apply_channel import lines_that_use_channel

@@ -1,7 +1,5 @@
 """Tests of likely causes: each one has a Raft that triggers it, and none contradicts what happened in the trial."""
 
-from __future__ import annotations
-
 import json
 import re
 import threading

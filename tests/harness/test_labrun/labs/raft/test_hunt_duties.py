@@ -1,7 +1,5 @@
 """Tests that a walk's checks of duties find a server that neglects one, and accuse no correct design."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

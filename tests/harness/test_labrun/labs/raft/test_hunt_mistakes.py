@@ -1,7 +1,5 @@
 """Tests that the scenarios of lab 2 show mistakes which the lab's tests seldom find, with any design and timers."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.hunt.amount import Amount

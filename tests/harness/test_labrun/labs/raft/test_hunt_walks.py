@@ -1,7 +1,5 @@
 """Tests of the walks of lab 2: the lines that the generator draws, and the checks at their end."""
 
-from __future__ import annotations
-
 import functools
 import re
 from pathlib import Path

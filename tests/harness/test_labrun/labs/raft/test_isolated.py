@@ -1,7 +1,5 @@
 """Tests of --isolate with whole Rafts. test_correct_solutions runs the other correct ones."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

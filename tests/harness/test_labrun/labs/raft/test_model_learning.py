@@ -1,7 +1,5 @@
 """Tests that the rules, invariants and diagnoses learn a Raft's conventions, and then treat it like any other Raft."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import make_dataclass
 from pathlib import Path

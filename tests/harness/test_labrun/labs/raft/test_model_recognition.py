@@ -1,7 +1,5 @@
 """Tests of how the paper's methods and fields are recognised: by their names, and by their values in a trial."""
 
-from __future__ import annotations
-
 import functools
 from dataclasses import field, make_dataclass, replace
 from pathlib import Path

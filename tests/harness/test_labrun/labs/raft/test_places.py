@@ -1,7 +1,5 @@
 """Tests of how the diagnoses find the functions of a solution by their jobs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

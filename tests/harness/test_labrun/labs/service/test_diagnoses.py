@@ -1,7 +1,5 @@
 """Tests of the likely causes in lab 3. test_gallery.py checks those of the services in broken_services/."""
 
-from __future__ import annotations
-
 import itertools
 import re
 import threading

@@ -1,7 +1,5 @@
 """Tests that a cause in lab 3 asks about a step only if the trial does not show that step."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.labs.kv.description import LAB

@@ -1,7 +1,5 @@
 """Tests of lab 3 with isolated servers: the judge learns what a server and its Raft tell each other."""
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of walks: what they find, on which Raft they run, and how a student sees them."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from collections import defaultdict

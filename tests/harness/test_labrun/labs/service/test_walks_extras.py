@@ -1,7 +1,5 @@
 """Tests of the probe: which extras of a service's own Raft the stand-in serves, and which rule it out."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Write and run walks by hand."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from labrun.hunt.execute import Outcome, Target, execute

@@ -1,7 +1,5 @@
 """Tests of lab 4 in a course: its handouts, its optional tests, and courses that have a lab 4 of their own."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

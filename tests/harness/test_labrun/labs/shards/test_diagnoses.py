@@ -1,7 +1,5 @@
 """Tests that the failures of lab 4 are explained: hangs, wrong results, and the wrong steps of each group."""
 
-from __future__ import annotations
-
 import re
 import threading
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests of lab 4's hunts: correct solutions pass, each mistake is found, and a printed scenario fails again."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun import HOME

@@ -1,7 +1,5 @@
 """Tests of the owners of shards in the picture of part 4B."""
 
-from __future__ import annotations
-
 import math
 import sys
 

@@ -1,7 +1,5 @@
 """Tests of the walks of lab 4."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

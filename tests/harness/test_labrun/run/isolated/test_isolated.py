@@ -1,7 +1,5 @@
 """Tests of --isolate in real time: each server runs in a process of its own, which the judge does not trust."""
 
-from __future__ import annotations
-
 import contextlib
 import importlib
 import math
@@ -494,7 +492,6 @@ def test_solution_with_non_utf8_path_is_loaded(servers: Servers, launcher: Launc
 
 
 def test_annotations_of_solution_are_not_turned_into_strings(servers: Servers) -> None:
-    """The harness's files that compile a solution have a __future__ import, which must not affect the solution."""
     top = "assert type(Args.__annotations__['Text']) is type"
     with servers.cluster(1, top=top), servers.here(top=top):
         pass

@@ -1,7 +1,5 @@
 """Tests of isolated servers in virtual time."""
 
-from __future__ import annotations
-
 import importlib
 import os
 import select

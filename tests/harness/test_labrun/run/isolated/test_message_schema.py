@@ -1,7 +1,5 @@
 """Tests of labrun.run.isolated.protocol.message_schema, which tells the judge the fields of messages."""
 
-from __future__ import annotations
-
 import dataclasses
 import enum
 from collections.abc import Sequence

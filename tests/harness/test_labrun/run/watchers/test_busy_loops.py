@@ -1,7 +1,5 @@
 """Tests that a loop which never waits is named with its line, and that loops which wait are not."""
 
-from __future__ import annotations
-
 import contextlib
 import logging
 import runpy

@@ -1,7 +1,5 @@
 """Tests of labrun.run.watchers.hang_watchdog, which fails calls into the solution that do not return, on real threads."""
 
-from __future__ import annotations
-
 import itertools
 import runpy
 import signal

@@ -1,7 +1,5 @@
 """Tests of the warning about a sleep with a server's lock held."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of which broken rules of the paper fail a trial, even if the lab's own checks pass."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Any

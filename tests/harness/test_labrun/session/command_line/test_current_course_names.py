@@ -1,7 +1,5 @@
 """Tests of the line for users who select parts by the names on MIT's current pages, such as 3A for 2A."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests of --raft, --trials, --seed and other options, and of the terminal output."""
 
-from __future__ import annotations
-
 import functools
 import re
 import subprocess

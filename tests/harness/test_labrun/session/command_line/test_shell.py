@@ -1,7 +1,5 @@
 """Tests of labrun.session.command_line.shell, which writes commands for pasting."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

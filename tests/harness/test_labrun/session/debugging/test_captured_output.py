@@ -1,7 +1,5 @@
 """Tests of the times that a report adds to captured lines, and of the cut of long output."""
 
-from __future__ import annotations
-
 import pytest
 
 from labrun.session.debugging.captured_output import MAX_OUTPUT, prepare_output

@@ -1,7 +1,5 @@
 """A student pastes the command of each kind of problem into a terminal, with each of her debugging tools."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

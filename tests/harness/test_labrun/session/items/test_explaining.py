@@ -1,7 +1,5 @@
 """The explanation of a failure does only the work that this failure needs, and the terminal does not wait for it."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

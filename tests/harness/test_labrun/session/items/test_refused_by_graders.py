@@ -1,7 +1,5 @@
 """Tests of the warnings about code that works only while all servers share a process."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that Ctrl-C leaves the picture and the columns of the trial that was running."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

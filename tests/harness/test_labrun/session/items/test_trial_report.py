@@ -1,7 +1,5 @@
 """Tests of what the report of a failure leaves out unless -v asks for it, and of its note on an optional test."""
 
-from __future__ import annotations
-
 from support.changes import INHERITED, changed
 
 HOLDS_THE_LOCK = """

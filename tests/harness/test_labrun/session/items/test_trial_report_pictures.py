@@ -1,7 +1,5 @@
 """Tests of `--picture`, and of pictures in reports: which trials have one, where it is, and what opens it."""
 
-from __future__ import annotations
-
 import html
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests that a run reports each mistake once in full, and lists the other tests that it has failed."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Tests of the end of a run's output: the first failure fits into one screen, and sentences wrap between words."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

@@ -6,8 +6,6 @@ kv, controller, sharded  the server and the clerk of lab 3, of part 4A and of pa
 A design sets the constants at the top of these files. All designs share the other lines, so one edit fits them all.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

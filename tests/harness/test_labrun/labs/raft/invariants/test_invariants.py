@@ -1,7 +1,5 @@
 """Tests of the invariants of Figure 2: each finds the line of a mistake, and none accuses a correct Raft."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

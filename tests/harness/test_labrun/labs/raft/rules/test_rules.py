@@ -1,7 +1,5 @@
 """Tests of labrun.labs.raft.rules: each rule has a broken Raft that breaks it, and no correct Raft breaks any."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from dataclasses import dataclass, field, make_dataclass

@@ -1,7 +1,5 @@
 """Tests of the rules about lost progress. Each has trials that break it, similar ones that do not, and a broken Raft."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable
 from dataclasses import make_dataclass

@@ -1,7 +1,5 @@
 """Tests of the warnings of labrun.labs.raft.rules. Each has a trial that gets it, and similar ones of correct Rafts."""
 
-from __future__ import annotations
-
 from dataclasses import make_dataclass
 
 import pytest
