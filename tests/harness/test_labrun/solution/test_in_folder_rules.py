@@ -123,8 +123,8 @@ def test_skeleton_of_an_earlier_release_is_the_labs(folder_of):
 
 
 def test_skeleton_with_the_future_import_of_earlier_releases_is_the_labs(folder_of):
-    docstring, rest = (REPOSITORY / "raft/skeleton.py").read_text().split("\nimport ", 1)
-    folder = folder_of({"raft.py": f"{docstring}\nfrom __future__ import annotations\n\nimport {rest}"})
+    docstring, rest = (REPOSITORY / "raft/skeleton.py").read_text().split("\nif __name__", 1)
+    folder = folder_of({"raft.py": f"{docstring}\nfrom __future__ import annotations\n\nif __name__{rest}"})
     assert folder.is_unchanged(RAFT, "raft.py")
 
 
