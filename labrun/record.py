@@ -307,7 +307,7 @@ def is_harm(e: BaseException) -> bool:
 
 def message_of(e: BaseException) -> str:
     """The lab's message, or the exception, as one sanitized line."""
-    from labrpc.harness.wording import shown  # not above: every project loads this module
+    from labwatch.wording import shown  # not above: every project loads this module
 
     if isinstance(e, AssertionError) and hasattr(e, "message"):  # LabFailure, or a simulated world's copy of it
         return shown(str(e.message))
@@ -327,7 +327,7 @@ def message_of(e: BaseException) -> str:
 
 def facts_of(e: BaseException) -> str:
     """The whole text of an exception, sanitized."""
-    from labrpc.harness.wording import shown  # not above: every project loads this module
+    from labwatch.wording import shown  # not above: every project loads this module
 
     try:
         return shown(str(e), MAX_FACTS)

@@ -1,16 +1,4 @@
-"""The lab's test harness: a cluster of Rafts on a simulated network, and the methods with which a test controls it.
-
-The functions of Go's config.go are in these files.
-
-    raft/config.py                make_config, checkOneLeader, checkTerms, checkNoLeader, nCommitted, wait, one
-    raft/_harness/services.py     applier, applierSnap, checkLogs, ingestSnap
-    raft/_harness/raft_group.py   LogSize
-    labrpc/harness/group.py       start1, crash1, connect, disconnect, rpcCount
-    labrpc/harness/cluster.py     begin, end, cleanup, checkTimeout, checkFinished, setunreliable, setlongreordering,
-                                  rpcTotal, bytesTotal, randstring
-
-Config inherits the methods of the last three files; start1 leaves the call of Make to `_make_server` below.
-A lab test uses one Config:
+"""The lab's test harness, Go's config.go: a cluster of Rafts on a simulated network, and the checks of its tests.
 
     with make_config(3) as cfg:                  # starts and connects three servers
         cfg.begin("Test (2A): initial election")
@@ -20,45 +8,36 @@ A lab test uses one Config:
         cfg.end()                                # prints the lab's result line
                                                  # leaving the block cleans up, also after a failure
 
-labrpc/harness/config.py says how a test fails, and how the trial's seed decides the random choices. A wrong message on
-applyCh fails a test like an exception in a thread: at the next method of Config.
+This file has everything that knows Raft. The rest, such as `connect`, `crash1`, `begin` and `cleanup`, is the same in
+all labs, and lies in labrpc/harness/config.py. That file also says how a test fails.
 
-Times are in seconds, unless a name contains ms.
+Each server has a service, which receives the messages on its applyCh. The services compare the commands that they
+apply, and in part 2D they make snapshots. Times are in seconds, unless a name contains ms.
 """
 
-import functools
+import io
 import threading
 import time
 from collections.abc import Callable
-from typing import Any, Self
+from dataclasses import dataclass
+from typing import Any, cast
 
+import labgob
 import labrpc
 from labrpc.harness import config as shared
 from labrpc.harness.check_events import RunningCheck
-from labrpc.harness.cluster import TIME_LIMIT
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
 from labrpc.harness.observer import TrialObserver
 from labrpc.harness.persister import Persister
-from labrpc.harness.stacks.leaks import LeakWarning
-from labrpc.harness.trial import Host, Makers, maker_attribute
-from labrpc.harness.without_kill import Crasher, has_kill
+from labrpc.harness.trial import BaseTrial
 from labrpc.harness.wording import counted, short_repr
-from raft._harness.differences import describe_applied, describe_command, describe_states
-from raft._harness.observed_raft import check_methods
-from raft._harness.raft_group import CALLERS, RaftGroup
-from raft._harness.scenarios.crashes import Crashes
-from raft._harness.scenarios.delays import Delays
-from raft._harness.scenarios.duties import Duties
-from raft._harness.scenarios.random_commands import RandomCommands
-from raft._harness.scenarios.snapshot_arrival import FollowerState, SnapshotArrival
-from raft._harness.scenarios.steering import RaftSteering
-from raft._harness.scenarios.walk import RaftWalk
-from raft._harness.services import Services, equal
-from raft._harness.without_kill import RaftWithoutKill
-from raft.api import ApplyCh, MakeRaft
+from raft._harness.differences import around_index, describe_applied, describe_command, describe_states
+from raft._harness.observed_raft import ObservedRaft, check_methods, checked_state, is_killed
+from raft._harness.received_values import read_message
+from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft, SnapshotRaft
 
-__all__ = ["TIME_LIMIT", "Config", "LabFailure", "LeakWarning", "RaftElectionTimeout", "SnapShotInterval", "Trial"]
+__all__ = ["Config", "LabFailure", "RaftElectionTimeout", "SnapShotInterval", "Trial"]
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -68,20 +47,240 @@ RaftElectionTimeout = 1.0
 SnapShotInterval = 10
 """In part 2D, services make a snapshot at indices 9, 19, 29 and so on."""
 
+CONFLICT = "apply error: commit index="  # begins the error for two commands at one index
+
+
+class Trial(BaseTrial):
+    """One run of one lab test, for a solution's `Make`. BaseTrial describes the other arguments."""
+
+    def __init__(
+        self, make: MakeRaft, seed: str, out: Callable[[str], None], observer: TrialObserver | None = None
+    ) -> None:
+        super().__init__({"raft": make}, seed, out, observer)
+
+    def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
+        """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
+        return Config(self, n, unreliable, snapshot)
+
+
+@dataclass
+class ServiceState:
+    """The service of one instance of a server. A crashed instance may still apply commands while the next one runs."""
+
+    server: int
+    incarnation: int
+    log: dict[int, Any]  # the applied commands, by their indices
+    last_applied: int = 0  # only in part 2D
+    last_command: int = 0  # the index of the last command that this instance has applied; snapshots do not count
+    has_installed: bool = False  # whether this instance has taken a snapshot from applyCh
+
+
+class RaftGroup(shared.Group):
+    """Servers that are Rafts or, in later labs, contain one. `rafts[i]` is None while server i is down."""
+
+    def _prepare(self) -> None:
+        self.rafts: list[Raft | None] = self._proxies
+
+    def raft(self, i: int) -> Raft | None:
+        """Return server i's Raft, or None while it is down. For helper threads; the test itself can use `rafts[i]`."""
+        with self._mu:
+            return self.rafts[i]
+
+    @property
+    def _running(self) -> list[int]:
+        return [i for i, instance in enumerate(self._instances) if instance is not None]
+
+    def GetState(self, i: int) -> tuple[int, bool]:
+        """Return (currentTerm, isLeader) of server i."""
+        rf = self.rafts[i]
+        assert rf is not None, f"server {i} is down"
+        return checked_state(rf.GetState(), self.numbers[i])
+
+    def LogSize(self) -> int:
+        """Return the size of the largest saved Raft state, in bytes. Crashed servers count, too."""
+        return max(saved.RaftStateSize() for saved in self._saved if saved)
+
+    def _keep_raft(self, i: int, instance: Instance, rf: Raft) -> Raft:
+        """Let the test use a Raft, and the observer follow it."""
+        instance.made = rf
+        observed = ObservedRaft(instance, self._trial)
+        self._keep(i, instance, observed)
+        return cast(Raft, observed)
+
 
 class Config(shared.Config, RaftGroup):
-    """A cluster of Rafts. Its methods have the lab's names, and each can raise LabFailure.
-
-    kvraft._harness.service_config has a subclass for servers that contain a Raft.
-    """
+    """A cluster of Rafts. Its methods have the lab's names, and each can raise LabFailure."""
 
     _long_delays = True
-    _callers = (*shared.Config._callers, __name__, *CALLERS, "raft._harness.services")
-    _trial: Trial
 
-    def __init__(self, trial: Trial, n: int, unreliable: bool, snapshot: bool) -> None:
-        self._snapshot_interval = SnapShotInterval if snapshot else None
+    def __init__(self, trial: BaseTrial, n: int, unreliable: bool, snapshot: bool) -> None:
+        self.maxIndex = 0  # the highest index that any server has applied
+        self._makes_snapshots = snapshot
+        self._channels: list[ApplyCh] = []  # of all instances, also crashed ones
+        self._logs_mu = threading.Lock()  # guards maxIndex, and the next two
+        self._services = [ServiceState(i, 0, {}) for i in range(n)]  # of each server's newest instance
+        self._has_shown_logs = False  # the first two that differ
         super().__init__(trial, n, unreliable)
+
+    # --- the part of start1 and cleanup that knows Raft ---
+
+    def _make_server(
+        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
+    ) -> list[labrpc.Service]:
+        """Restore the service from its snapshot, call Make, and start the applier. Return the Raft's RPC handlers."""
+        snapshot = persister.ReadSnapshot()
+        with self._logs_mu:
+            service = self._services[i] = ServiceState(i, instance.incarnation, self._services[i].log)
+            error = self.ingestSnap(service, snapshot, None) if snapshot else ""
+        if error:
+            self.fail(error)
+
+        applyCh = ApplyCh()
+        self._channels.append(applyCh)
+        made, handlers = self._call_make(instance, ends, i, persister, applyCh)
+        rf = self._keep_raft(i, instance, made)
+
+        applier = self.applierSnap if self._makes_snapshots else self.applier
+        name = f"the test's reader of applyCh {i}"
+        threading.Thread(target=applier, args=(service, applyCh, rf), name=name, daemon=True).start()
+        return [handlers]
+
+    def _call_make(
+        self, instance: Instance, ends: list[labrpc.ClientEnd], me: int, persister: Persister, applyCh: ApplyCh
+    ) -> tuple[Any, labrpc.Service]:
+        """Return a new Raft of the solution, and its RPC handlers."""
+        made = self._trial.make_instance("Make", "raft", instance, ends, me, persister, applyCh)
+        handlers = self._trial.host.service(made)
+        check_methods(made)
+        return made, handlers
+
+    def _release_threads(self) -> None:
+        super()._release_threads()
+        for channel in self._channels:
+            channel.close()
+
+    def _count_commands(self) -> int:
+        return self.maxIndex
+
+    # --- the services ---
+    # A wrong message fails the test at its next method of Config. The service goes on, because a Raft whose messages
+    # nobody receives would show other errors than its own.
+
+    def checkLogs(self, service: ServiceState, m: ApplyMsg) -> str:
+        """Record a server's command, and compare it with those of the others. Return an error, or ""."""
+        i, index = service.server, m.CommandIndex
+        error, differing, other_log = "", None, {}
+        with self._logs_mu:
+            for j, other in enumerate(self._services):
+                if index in other.log and not equal(other.log[index], m.Command):
+                    differing, other_log = j, dict(other.log)
+                    error = (
+                        f"{CONFLICT}{index} server={i} {describe_command(m.Command)} != "
+                        f"server={j} {describe_command(other.log[index])}"
+                    )
+            if index > 1 and index - 1 not in service.log:
+                error = f"apply error: server {i} apply out of order {index}"
+            service.log[index] = m.Command
+            service.last_command = index
+            self.maxIndex = max(self.maxIndex, index)
+            if differing is not None and not self._has_shown_logs:
+                self._has_shown_logs = True
+                self._note(f"{i}: log {around_index(service.log, index)}", "detail")
+                self._note(f"{differing}: log {around_index(other_log, index)}", "detail")
+        return error
+
+    def applier(self, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> None:
+        """Receive and check the commands of a Raft, until applyCh is closed."""
+        while (m := self._receive(service, applyCh, rf)) is not None:
+            if m.CommandValid and (error := self.checkLogs(service, m)):
+                self._apply_failed(error, self._describe_conflict(error, service.server, m))
+
+    def ingestSnap(self, service: ServiceState, snapshot: bytes | None, index: int | None) -> str:
+        """Replace the log of a service by a snapshot, which must end at `index` if that is given. Needs the lock.
+
+        Return an error, or "".
+        """
+        if snapshot is None:
+            return "nil snapshot"
+        try:
+            d = labgob.NewDecoder(io.BytesIO(snapshot))
+            lastIncludedIndex, log = d.Decode(int), d.Decode(list)
+        except labgob.LabgobError:
+            return "snapshot decode error"
+        if index is not None and index != lastIncludedIndex:
+            return f"apply error: server {service.server} snapshot doesn't match m.SnapshotIndex"
+        service.log, service.last_applied = dict(enumerate(log)), lastIncludedIndex
+        return ""
+
+    def applierSnap(self, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> None:
+        """The applier of part 2D, which also makes snapshots, and installs those that the Raft delivers."""
+        i = service.server
+        while (m := self._receive(service, applyCh, rf)) is not None:
+            error = ""
+            if m.SnapshotValid:
+                # Until 2022 the lab called CondInstallSnapshot first. Rafts of later editions do not have it.
+                may_install = getattr(rf, "CondInstallSnapshot", None)
+                if may_install is None or may_install(m.SnapshotTerm, m.SnapshotIndex, m.Snapshot):
+                    with self._logs_mu:
+                        error = self.ingestSnap(service, m.Snapshot, m.SnapshotIndex)
+                        service.has_installed = True
+            elif m.CommandValid:
+                index, expected = m.CommandIndex, service.last_applied + 1
+                if index == expected:
+                    error = self.checkLogs(service, m)
+                else:
+                    error = f"apply error: server {i} apply out of order, expected index {expected}, got {index}"
+                service.last_applied = index
+                self._snapshot_if_due(service, rf, index)
+            if error:
+                self._apply_failed(error, self._describe_conflict(error, i, m))
+
+    def _snapshot_if_due(self, service: ServiceState, rf: Raft, index: int) -> None:
+        if (index + 1) % SnapShotInterval == 0:
+            self._call_snapshot(service, rf, index)
+
+    def _call_snapshot(self, service: ServiceState, rf: Raft, index: int) -> None:
+        """Give a Raft a snapshot of all commands that its service has applied, up to `index`."""
+        w = io.BytesIO()
+        e = labgob.NewEncoder(w)
+        e.Encode(index)
+        with self._logs_mu:
+            e.Encode([service.log.get(j) for j in range(index + 1)])
+        snapshot = w.getvalue()
+        self._observer.made_snapshot(service.server, service.incarnation, index, snapshot)
+        cast(SnapshotRaft, rf).Snapshot(index, snapshot)
+
+    def _receive(self, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> ApplyMsg | None:
+        """Return the next message, or None at the end. A killed Raft may put None, in place of closing the channel."""
+        received = applyCh.get()
+        if received is None and (applyCh._closed or is_killed(rf)):
+            return None
+        message = read_message(received)
+        if isinstance(message, str):
+            self._apply_failed("what is put on applyCh must be an ApplyMsg", f"server {service.server} put {message}")
+            message = ApplyMsg()
+        self._observer.applied(service.server, service.incarnation, message)
+        return message
+
+    def _applied(self, index: int) -> dict[int, Any]:
+        """Return the command that each server has applied at an index, without the servers that have not done so."""
+        with self._logs_mu:
+            return {service.server: service.log[index] for service in self._services if index in service.log}
+
+    def _apply_failed(self, error: str, facts: str) -> None:
+        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
+
+    def _describe_conflict(self, error: str, i: int, m: ApplyMsg) -> str:
+        """Put an error about two commands at one index into plain words. Return "" for another error."""
+        if not error.startswith(CONFLICT):
+            return ""
+        for other, command in reversed(self._applied(m.CommandIndex).items()):  # the error names the last one
+            if not equal(command, m.Command):
+                return (
+                    f"server {other} applied {short_repr(command)} at index {m.CommandIndex}, and server {i} applied "
+                    f"{short_repr(m.Command)} there"
+                )
+        return ""
 
     # --- checks ---
 
@@ -151,7 +350,7 @@ class Config(shared.Config, RaftGroup):
 
     def _count_applied(self, index: int) -> tuple[int, Any]:
         self.check()
-        applied = self._services.applied(index)
+        applied = self._applied(index)
         command = next(iter(applied.values()), None)
         for i, found in applied.items():
             if not equal(command, found):
@@ -216,7 +415,8 @@ class Config(shared.Config, RaftGroup):
             count, command = 0, None
             while time.monotonic() - accepted_at < 2:
                 count, command = self._count_applied(index)
-                if count > 0 and count >= expectedServers and equal(command, cmd):
+                is_applied_by_enough = count > 0 and count >= expectedServers
+                if is_applied_by_enough and equal(command, cmd):
                     check.result = f"index {index}, applied by {counted(count, 'server')}"
                     self._note(f"one({describe_command(cmd)}): {check.result}", "agreement")
                     return index
@@ -243,152 +443,9 @@ class Config(shared.Config, RaftGroup):
         )
 
     def _applied_facts(self, index: int) -> str:
-        return describe_applied(self._services.applied(index), index)
-
-    # --- setting up and cleaning up ---
-
-    def _prepare(self) -> None:
-        super()._prepare()
-        self.delays = Delays(self.net, self._routes, self._note, self._observer, self._trial.seed)
-        self._services = Services(self.n, self._snapshot_interval, self._apply_failed, self._note, self._observer)
-        self._services.pause = self.delays.pause_service
-        self._services.own_intervals = self.delays.snapshot_intervals
-        self._services.own_indices = self.delays.snapshot_indices
-        self._channels: list[ApplyCh] = []
-        self._random_commands: RandomCommands | None = None  # until a scenario uses them
-
-    def _time_limit(self) -> float:
-        return TIME_LIMIT  # of this module, where a course may change it
-
-    def _make_server(
-        self, i: int, instance: Instance, ends: list[labrpc.ClientEnd], persister: Persister
-    ) -> list[labrpc.Service]:
-        """The part of `start1` that knows Raft: call Make, and start the applier. Return the Raft's RPC handlers."""
-        applier_state, error = self._services.restart(i, persister.ReadSnapshot())
-        if error:
-            self.fail(error)
-        applyCh = ApplyCh()
-        self._channels.append(applyCh)
-        made = self._trial.make_instance("Make", "raft", instance, ends, i, persister, applyCh)
-        service = self._trial.host.service(made)
-        check_methods(made)
-        if not has_kill(made) and isinstance(service, labrpc.Service):  # and not a proxy for another process
-            self._without_kill.append(crasher := Crasher(made, ends, persister, applyCh))
-            made = RaftWithoutKill(made, crasher, applyCh)
-        rf = self._keep_raft(i, instance, made)
-        threading.Thread(
-            target=self._services.applier if self._snapshot_interval is None else self._services.applierSnap,
-            args=(i, instance.incarnation, applier_state, applyCh, rf),
-            name=f"the test's reader of applyCh {i}",
-            daemon=True,
-        ).start()
-        return [service]
-
-    def _apply_failed(self, error: str, facts: str) -> None:
-        self._fail_later(LabFailure(error, facts or f"at {self.seconds():.2f} s", kind="wrong result"))
-
-    def _release_threads(self) -> None:
-        super()._release_threads()
-        self.delays.close()
-        if self._random_commands:
-            self._random_commands.stop()
-        for channel in self._channels:
-            channel.close()
-
-    # --- counting ---
-
-    @property
-    def maxIndex(self) -> int:
-        """The highest index that any server has applied."""
-        return self._services.max_index
-
-    def _count_commands(self) -> int:
-        return self.maxIndex
-
-    # --- for the scenarios of hunts; the lab's tests do not use these ---
-    # They are properties, so that a course's subclass keeps its own method or attribute with one of these names.
-
-    @functools.cached_property
-    def duties(self) -> Duties:
-        """The liveness checks that end some scenarios."""
-        return Duties(self, self._services, self.one)
-
-    @functools.cached_property
-    def random_commands(self) -> RandomCommands:
-        """A background stream of commands."""
-        self._random_commands = RandomCommands(self, self._trial.seed)
-        return self._random_commands
-
-    @functools.cached_property
-    def crashes(self) -> Crashes:
-        """Crashes that an event triggers."""
-        return Crashes(self, self.delays)
-
-    @functools.cached_property
-    def scenario(self) -> RaftSteering:
-        """The waits that steer the servers into the situation of a written scenario."""
-        return RaftSteering(self, self.delays, self._services, self.duties)
-
-    @functools.cached_property
-    def walk(self) -> RaftWalk:
-        """The steps of a hunt's walks."""
-        return RaftWalk(
-            self, self._services, self.delays, self.duties, self.random_commands, self.checkOneLeader, self.one
-        )
-
-    def snapshot_arrival(
-        self, has: str, snapshot: int, committed: int, last: int, service: str = "idle"
-    ) -> SnapshotArrival:
-        """Return a context manager, in which a leader's snapshot is on its way to a follower with this state.
-
-        Of three servers, the first leader commits entries 1 to 5, and is then cut off; it is `arrival.follower`. Its
-        successor, `arrival.leader`, takes a snapshot at index 10. `snapshot`, `committed` and `last` are the last index
-        in the follower's own snapshot, its commit index, and the index of its last entry.
-
-        `has` says what the follower has received from the new leader:
-            "entries of an older term": nothing
-            "the leader's entries": an AppendEntries, whose reply was lost
-            "another snapshot": an InstallSnapshot, whose reply was lost
-
-        `service` is the state of the follower's service:
-            "idle": it waits for a message
-            "busy": it has received the last committed entry, and will call Snapshot before it receives again
-            "behind": the same, but two more entries wait
-            "installing": it pauses when it has received a snapshot, before CondInstallSnapshot
-        """
-        return SnapshotArrival(self, self.scenario, self.delays, FollowerState(has, snapshot, committed, last, service))
+        return describe_applied(self._applied(index), index)
 
 
-class Trial(shared.Trial):
-    """One run of one lab test. `make` is the solution's Make, which has the role "raft"."""
-
-    make: MakeRaft = maker_attribute("raft")
-
-    def __init__(
-        self,
-        make: MakeRaft,
-        seed: str,
-        out: Callable[[str], None],
-        observer: TrialObserver | None = None,
-        host: Host | None = None,
-    ) -> None:
-        super().__init__({"raft": make}, seed, out, observer, host)
-
-    @classmethod
-    def of(
-        cls,
-        makers: Makers,
-        seed: str,
-        out: Callable[[str], None],
-        observer: TrialObserver | None = None,
-        *,
-        virtual: bool = False,
-        host: Host | None = None,
-    ) -> Self:
-        trial = cls(makers["raft"], seed, out, observer, host)
-        trial._in_virtual_time = virtual
-        return trial
-
-    def make_config(self, n: int, *, unreliable: bool = False, snapshot: bool = False) -> Config:
-        """Return a cluster of n connected servers. With `snapshot`, their services make snapshots (part 2D)."""
-        return Config(self, n, unreliable, snapshot)
+def equal(a: Any, b: Any) -> bool:
+    """Compare commands as Go compares interfaces, by type and value: 1, True and 1.0 differ."""
+    return type(a) is type(b) and bool(a == b)

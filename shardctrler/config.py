@@ -15,7 +15,6 @@ An operation for which the test waits must return within 10 s of the test's last
 from Go's config.
 """
 
-import functools
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
@@ -23,11 +22,7 @@ from kvraft._harness.clerk_config import ClerkTrial, OpenOperation
 from kvraft._harness.service_config import ServiceConfig
 from labrpc.harness.trial import Figures
 from shardctrler import api
-from shardctrler._harness.client import ControllerClient, ControllerOperation
-from shardctrler._harness.invariants import describe_configs
-from shardctrler._harness.scenarios.all_configs import check_all_configs
-from shardctrler._harness.scenarios.steering import ControllerSteering
-from shardctrler._harness.scenarios.walk import ControllerWalk
+from shardctrler._harness.client import ControllerClient, ControllerOperation, describe_configs
 
 __all__ = ["Config", "ControllerClient", "Trial"]
 
@@ -45,15 +40,9 @@ class Trial(ClerkTrial):
         super().__init__(*args, **kwargs)
         self.controller_history: list[ControllerOperation] = []
 
-    def make_config(  # type: ignore[override]
-        self, n: int, *, unreliable: bool = False, controls_raft: bool = False
-    ) -> Config:
-        """Return a controller of n connected servers. `controls_raft` is for tests that use `cfg.walk`."""
-        self.choose_raft(controls_raft)
+    def make_config(self, n: int, *, unreliable: bool = False) -> Config:
+        """Return a controller of n connected servers."""
         return Config(self, n, unreliable)
-
-    def _history_evidence(self) -> dict[str, Any]:
-        return {}
 
 
 class Config(ServiceConfig):
@@ -65,7 +54,6 @@ class Config(ServiceConfig):
 
     _role = "controller"
     _function = "StartServer"
-    _callers = (*ServiceConfig._callers, ControllerClient.__module__)
     _trial: Trial
 
     def makeClient(self, to: Collection[int]) -> ControllerClient:
@@ -103,10 +91,6 @@ class Config(ServiceConfig):
         if max(counts) > min(counts) + 1:
             self.reject(f"max {max(counts)} too much larger than min {min(counts)}", config)
 
-    def check_all_configs(self, ck: ControllerClient) -> None:
-        """Ask for every configuration, and check all operations so far against the controller's contract."""
-        check_all_configs(ck)
-
     def check_names(self, ck: ControllerClient, servers: Mapping[int, list[str]]) -> None:
         """Check that these groups have these servers in the newest configuration."""
         config = ck.Query(-1)
@@ -133,15 +117,3 @@ class Config(ServiceConfig):
         facts = f"Query returned {' and '.join(describe_configs(*configs))}"
         self._trial.rejected = configs
         self.fail(message, facts, kind="wrong result")
-
-    # --- for the scenarios of hunts; the lab's tests do not use these ---
-
-    @functools.cached_property
-    def scenario(self) -> ControllerSteering:  # type: ignore[override]
-        """The waits that steer the servers into the situation of a written scenario."""
-        return ControllerSteering(self, self.delays, lambda: self.makeClient(self.All()))
-
-    @functools.cached_property
-    def walk(self) -> ControllerWalk:  # type: ignore[override]
-        """The steps of a hunt's walks."""
-        return ControllerWalk(self, self.scenario, [self])

@@ -17,27 +17,19 @@ for which the test waits must return within 10 s of the test's last step. docs/g
 config.
 """
 
-import functools
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable
 from typing import Any
 
 import labrpc
 import shardctrler.config
 from kvraft._harness.clerk_config import ClerkConfig, OpenOperation
 from kvraft._harness.client import ClerkEnd, Client
-from kvraft._harness.history import describe
-from kvraft._harness.operation import Operation
 from labrpc.harness.instance import Instance
-from labrpc.harness.stacks.thread_report import ThreadSummary
 from labrpc.harness.trial import Figures
-from raft._harness.scenarios.delays import Delays, Message
 from shardctrler.config import ControllerClient
 from shardkv import api
 from shardkv._harness.ends import MortalEnd, NamedEnds
 from shardkv._harness.groups import ControllerGroup, ShardGroup
-from shardkv._harness.hangs import Hang, describe_hang, describe_threads
-from shardkv._harness.scenarios.steering import ShardSteering
-from shardkv._harness.scenarios.walk import ShardWalk
 
 __all__ = ["Client", "Config", "Trial"]
 
@@ -46,42 +38,16 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 CONTROLLER_SERVERS = 3
 FIRST_GID = 100
 GROUPS = 3  # in the lab's tests
-SILENCE = 0.3  # s without a message between the groups, after which their transfers have probably ended
-LAST_QUERY = 2.0  # s for the Query with which the harness explains a hang
 
 
 class Trial(shardctrler.config.Trial):
     """One run of one test of part 4B. It has the roles of part 4A, "service" and "clerk"."""
 
-    hang: Hang | None = None  # the operation that has failed the test because it did not return
-    servers_of_groups: Sequence[range] = ()
-
     def make_config(  # type: ignore[override]
-        self,
-        n: int,
-        *,
-        unreliable: bool = False,
-        maxraftstate: int = -1,
-        controls_raft: bool = False,
-        groups: int = GROUPS,
+        self, n: int, *, unreliable: bool = False, maxraftstate: int = -1, groups: int = GROUPS
     ) -> Config:
-        """Return a controller and some groups of n servers, which make snapshots if `maxraftstate` is positive.
-
-        `controls_raft` is for tests that use `cfg.walk`.
-        """
-        self.maxraftstate = maxraftstate
-        self.choose_raft(controls_raft)
+        """Return a controller and some groups of n servers, which make snapshots if `maxraftstate` is positive."""
         return Config(self, n, unreliable, maxraftstate, groups)
-
-    def _history_evidence(self) -> dict[str, Any]:
-        """Describe the history of the key whose operation hangs, or else of a wrong or a busy key."""
-        if self.hang and self.hang.operation:
-            key = self.hang.operation.key
-            return {"history": describe([operation for operation in self.history if operation.key == key])}
-        return {"history": describe(self.history, self.judgement)}
-
-    def describe_threads(self, threads: Sequence[ThreadSummary]) -> list[str]:
-        return describe_threads(threads, self.servers_of_groups, self.hang)
 
 
 class Config(ClerkConfig):
@@ -90,26 +56,26 @@ class Config(ClerkConfig):
     controller  the controller's servers
     mck         the test's own clerk of the controller
     groups      the groups that serve shards. Methods name a group by its index in this list
-    delays      holds messages for hunts (raft/_harness/scenarios/delays.py)
 
     It inherits spawn, wait_for_client and check_history from kvraft/_harness/clerk_config.py.
     """
 
-    _callers = (*ClerkConfig._callers, ControllerClient.__module__)
-    _trial: Trial
+    _controller_class = ControllerGroup
+    _group_class = ShardGroup
+    _end_class = ClerkEnd
+    _trial: shardctrler.config.Trial
 
-    def __init__(self, trial: Trial, n: int, unreliable: bool, maxraftstate: int, groups: int = GROUPS) -> None:
+    def __init__(
+        self, trial: shardctrler.config.Trial, n: int, unreliable: bool, maxraftstate: int, groups: int
+    ) -> None:
         super().__init__(trial, CONTROLLER_SERVERS)
-        self._prepare_clerks()
         self.maxraftstate = maxraftstate
         self._gids = tuple(range(FIRST_GID, FIRST_GID + groups))
-        self.delays = Delays(self.net, self._routes, self._note, self._observer, trial.seed)
-        trial.servers_of_groups = self._numbers_of_groups
         api.use_controller(trial.makers["controller clerk"])
         with self._starting():
             self.controller = self.add_controller("the controller")
             self.mck = self.make_controller_client(self.controller)
-            self.groups = [self._add(ShardGroup(self, n, gid, self._arguments_for)) for gid in self._gids]
+            self.groups = [self._add(self._group_class(self, n, gid, self._arguments_for)) for gid in self._gids]
             for g in range(groups):
                 self.StartGroup(g)
             self.setunreliable(unreliable)
@@ -119,10 +85,6 @@ class Config(ClerkConfig):
 
     def _result_line(self, figures: Figures) -> str:
         return shardctrler.config.PASSED
-
-    def _release_threads(self) -> None:
-        super()._release_threads()
-        self.delays.close()
 
     # --- servers ---
 
@@ -146,7 +108,7 @@ class Config(ClerkConfig):
 
     def add_controller(self, name: str) -> ControllerGroup:
         """Start a controller. The servers of the groups ask only the first one."""
-        controller = self._add(ControllerGroup(self, CONTROLLER_SERVERS, name=name))
+        controller = self._add(self._controller_class(self, CONTROLLER_SERVERS, name=name))
         controller._start_all()
         return controller
 
@@ -155,11 +117,14 @@ class Config(ClerkConfig):
 
         def end_to(server: int) -> labrpc.ClientEnd:
             end = self._links.add(_endname(instance, server), instance, server)
-            return MortalEnd(end, lambda: instance.is_killed)
+            return MortalEnd(end, lambda: instance.is_killed, self._end_current_thread)
 
         ends = {name: end_to(server) for name, server in self._numbers_by_name().items()}
-        make_end = NamedEnds(ends, MortalEnd(self.net.MakeEnd(_endname(instance)), lambda: instance.is_killed))
+        make_end = NamedEnds(ends, self._end_to_nowhere(instance, lambda: instance.is_killed))
         return self.maxraftstate, group.gid, list(map(end_to, self.controller.numbers)), make_end
+
+    def _end_to_nowhere(self, owner: Instance, has_owner_gone: Callable[[], bool]) -> MortalEnd:
+        return MortalEnd(self.net.MakeEnd(_endname(owner)), has_owner_gone, self._end_current_thread)
 
     def _numbers_by_name(self) -> dict[str, int]:
         return {name: number for group in self.groups for name, number in zip(group.names, group.numbers, strict=True)}
@@ -188,8 +153,11 @@ class Config(ClerkConfig):
         """Return a client whose clerk reaches all servers, whatever the partitions. Any thread may call this."""
         instance = self._new_client()
         servers = self._numbers_by_name()
-        ends = {name: ClerkEnd(self, _endname(instance, server), instance, server) for name, server in servers.items()}
-        make_end = NamedEnds(ends, MortalEnd(self.net.MakeEnd(_endname(instance)), self.checkFinished))
+        ends = {
+            name: self._end_class(self, _endname(instance, server), instance, server)
+            for name, server in servers.items()
+        }
+        make_end = NamedEnds(ends, self._end_to_nowhere(instance, self.checkFinished))
         clerk = self._make_clerk("clerk", instance, self._ends_to(controller or self.controller, instance), make_end)
         client = Client(
             self, clerk, {servers[name]: str(end.endname) for name, end in ends.items()}, -1 - instance.number
@@ -208,7 +176,7 @@ class Config(ClerkConfig):
         return client
 
     def _ends_to(self, controller: ControllerGroup, clerk: Instance) -> list[ClerkEnd]:
-        return [ClerkEnd(self, _endname(clerk, server), clerk, server) for server in controller.numbers]
+        return [self._end_class(self, _endname(clerk, server), clerk, server) for server in controller.numbers]
 
     # --- checks ---
 
@@ -226,61 +194,13 @@ class Config(ClerkConfig):
                     servers=group.numbers,
                 )
 
-    def check_sizes(self) -> None:
-        """Check the sizes of the saved states as in lab 3, for each running group."""
-        self._check_sizes([group for group in self.groups if all(group.rafts)], self.maxraftstate)
-
-    def wait_for_transfers(self, seconds: float) -> bool:
-        """Wait up to `seconds` until the groups have not called each other for 0.3 s. Return whether that is so."""
-        gids = {number: group.gid for group in self.groups for number in group.numbers}
-        last_call = began = self.seconds()
-
-        def note(message: Message) -> bool:
-            nonlocal last_call
-            if message.sender in gids and message.receiver in gids and gids[message.sender] != gids[message.receiver]:
-                last_call = self.seconds()
-            return True
-
-        with self.delays.filtering(note):
-            while (now := self.seconds()) < last_call + SILENCE:
-                if now > began + seconds:
-                    return False
-                self.sleep(SILENCE / 5)
-        return True
-
     def saved_bytes(self) -> int:
         """Return the size of the Raft states and snapshots of all servers in `groups`."""
         persisters = [saved for group in self.groups for saved in group._saved if saved]
         return sum(saved.RaftStateSize() + saved.SnapshotSize() for saved in persisters)
 
     def _describe_hang(self, operation: OpenOperation) -> str:
-        if not isinstance(operation, Operation):
-            self._trial.hang = Hang(None, None, self.controller.numbers)
-            return f"in the controller, {self.controller._describe_states()}"
-        now, config = self.seconds(), self._newest_config()
-        gid = config.Shards[api.key2shard(operation.key)] if config else None
-        owner = next((group for group in self.groups if group.gid == gid), self.controller)
-        self._trial.hang = Hang(operation, config, owner.numbers)
-        return describe_hang(operation, config, self.groups, self._trial.clerk_calls, now)
-
-    def _newest_config(self) -> api.Config | None:
-        """Ask the controller, and return None if it does not answer soon."""
-        configs: list[api.Config] = []
-        client = self.make_controller_client(self.controller)
-        self.wait_for(self.spawn("last Query", lambda: configs.append(client.Query(-1))), LAST_QUERY)
-        return configs[0] if configs else None
-
-    # --- for the scenarios of hunts; the lab's tests do not use these ---
-
-    @functools.cached_property
-    def scenario(self) -> ShardSteering:
-        """The waits that steer the servers into the situation of a written scenario."""
-        return ShardSteering(self, self.delays, self.groups, self.mck, self.makeClient)
-
-    @functools.cached_property
-    def walk(self) -> ShardWalk:
-        """The steps of a hunt's walks."""
-        return ShardWalk(self, self.scenario, self.controller, self.groups, self.mck)
+        return "; ".join(f"in {group.name}, {group._describe_states()}" for group in (self.controller, *self.groups))
 
 
 def _endname(sender: Instance, receiver: int | None = None) -> str:

@@ -1,1 +1,1 @@
-"""The parts of lab 3's harness behind kvraft/config.py: the history of operations, and its checks."""
+"""The parts of kvraft/config.py that lab 4 uses, too: servers that contain a Raft, clerks, and their history."""

@@ -1,43 +1,28 @@
 """The part of a Config that makes clerks, runs their operations, and ends a test if an operation does not return."""
 
-import gc
-import inspect
 import threading
 import time
-from collections import deque
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any, Protocol, Self
+from collections.abc import Callable, Iterable
+from typing import Any, NoReturn, Protocol
 
-import raft.config
-from kvraft._harness.clerk_calls import ClerkCall
-from kvraft._harness.extras import LearnedExtras, ServedExtras
-from kvraft._harness.history import Judgement, Operation, describe, judge
+from kvraft._harness.history import Judgement, Operation, judge
 from kvraft._harness.linearizability import MAX_STEPS
-from kvraft._harness.service_group import ServiceGroup
-from labrpc import Request
-from labrpc.harness.cluster import Cluster
+from labrpc.harness.config import Cluster
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
-from labrpc.harness.observer import TrialObserver
-from labrpc.harness.stacks.leaks import threads_using
-from labrpc.harness.trial import Host, Makers
-from labrpc.harness.without_kill import threads_of
-from raft._harness.raft_group import CALLERS
-from raft._harness.scenarios.duties import MAX_DELAY, POLL
+from labrpc.harness.trial import BaseTrial
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
 PATIENCE = 10.0  # s for an operation that has to return
-TRIMMING_TIME = 5.0  # s in which a group elects a leader, applies its log, and makes a snapshot
 
 SLOW_ENDS = 10
 """In virtual time, clients pause so many ms for each operation on average, times the number of clients."""
 
-KEPT_REQUESTS = 4  # of each clerk, for the echo of a walk
 BURST = 2  # operations of a client between two pauses
 
 
-class ClerkTrial(raft.config.Trial):
+class ClerkTrial(BaseTrial):
     """One run of a test with clerks.
 
     In virtual time, computing takes hardly any time, so clerks would do several times as many operations as in Go.
@@ -45,64 +30,18 @@ class ClerkTrial(raft.config.Trial):
     operations, and the operations of a burst overlap.
     """
 
-    violation: object = None  # of a service's invariant, if it has failed the test; for the diagnosis
-
-    def __init__(
-        self,
-        makers: Makers,
-        seed: str,
-        out: Callable[[str], None],
-        observer: TrialObserver | None = None,
-        virtual: bool = False,
-        host: Host | None = None,
-    ) -> None:
-        super().__init__(makers["raft"], seed, out, observer, host)
-        self.makers.update(makers)
-        self._in_virtual_time = virtual
-        self.slow_ends = SLOW_ENDS if virtual else 0
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.slow_ends = SLOW_ENDS if self.is_virtual else 0
         self.history: list[Operation] = []
-        self.clerk_calls: list[ClerkCall] = []
-        self.hanging: Any = None  # the operation that has failed the test by not returning
-        self.maxraftstate = -1
-        self.unexpected_key: str | None = None  # whose value made Client.check fail
         self.judgement: Judgement | None = None  # of the history, once the test has checked it
-        self._controls_raft = False
-
-    @classmethod
-    def of(
-        cls,
-        makers: Makers,
-        seed: str,
-        out: Callable[[str], None],
-        observer: TrialObserver | None = None,
-        *,
-        virtual: bool = False,
-        host: Host | None = None,
-    ) -> Self:
-        return cls(makers, seed, out, observer, virtual, host)
-
-    def choose_raft(self, controls_raft: bool) -> None:
-        """Decide whether the servers get a stand-in for their Raft. Call this before they start."""
-        self._controls_raft = controls_raft
-        self.uses_stand_in = controls_raft and self.admits_stand_in()
-        if self.uses_stand_in:
-            self.extras = ServedExtras(self.note_extra, self.served_extras)
-        elif self.learns_extras:
-            self.extras = LearnedExtras(self.note_extra)
+        self.hanging: Any = None  # the operation that has failed the test by not returning
+        self.unexpected_key: str | None = None  # whose value made Client.check fail
 
     def note_hang(self, operation: OpenOperation, since: float) -> None:
         """Keep the operation that fails the test, because it has not returned since the servers had to answer (s)."""
         if self.hanging is None:
             self.hanging, self.stuck_since = operation, since
-
-    def evidence(self) -> dict[str, Any]:
-        evidence = self._history_evidence()
-        if self._controls_raft:
-            evidence["walk"] = True
-        return evidence
-
-    def _history_evidence(self) -> dict[str, Any]:
-        return {"history": describe(self.history, self.judgement)}
 
 
 class OpenOperation(Protocol):
@@ -123,22 +62,19 @@ class CheckedClient(Protocol):
 
 
 class ClerkConfig(Cluster):
-    """A Config whose test uses clerks. A subclass calls `_prepare_clerks` before it starts servers."""
+    """A Cluster whose test uses clerks."""
 
-    _callers = (*Cluster._callers, *CALLERS, __name__, "kvraft._harness.client", "kvraft._harness.service_group")
     _trial: ClerkTrial
 
-    def _prepare_clerks(self) -> None:
-        self.history = self._trial.history
+    def __init__(self, trial: ClerkTrial, n: int) -> None:
+        self.history = trial.history
         self.operations = 0
         self.clients = 0  # how many work at the same time, for SLOW_ENDS
         self._next_burst = 0.0  # s since the test began
-        self._paces_only_retries = False
+        self._calls_of_clerks = 0  # how many Calls they have made for their operations
         self._main = threading.current_thread()
-        self._awaited: set[threading.Thread] = set()  # by calls of `_call_wait_for_client`
-        self._clerks: list[Any] = []
         self._clerk_users: list[ClerkUser[Any]] = []
-        self._threads_of_clerks: set[threading.Thread] = set()  # those that were started while a clerk was made
+        super().__init__(trial, n)
 
     def _new_client(self) -> Instance:
         return Instance(next(self._client_numbers), 1)
@@ -150,25 +86,11 @@ class ClerkConfig(Cluster):
 
     def _make_clerk(self, role: str, instance: Instance, *args: Any) -> Any:
         """Call the solution's MakeClerk for a role, and return the clerk."""
-        before = threading.enumerate()
-        self._clerks.append(clerk := self._trial.make_instance("MakeClerk", role, instance, *args))
-        self._threads_of_clerks.update(thread for thread in threading.enumerate() if thread not in before)
-        return clerk
+        return self._trial.make_instance("MakeClerk", role, instance, *args)
 
-    def _should_have_ended(self, threads: list[threading.Thread]) -> list[threading.Thread]:
-        """Leave out the threads of clerks and Rafts that have no Kill. Some use a clerk or one of its attributes."""
-        parts = [part for clerk in self._clerks for part in (clerk, *getattr(clerk, "__dict__", {}).values())]
-        objects = [part for part in parts if gc.is_tracked(part) and not callable(part)]  # no strings or classes
-        others = {*self._threads_of_clerks, *threads_using(objects), *self._left_to_harness()}
-        return [thread for thread in threads if thread not in others]
-
-    def _left_to_harness(self) -> list[threading.Thread]:
-        return threads_of(self._without_kill) if self._without_kill else []
-
-    def _release_threads(self) -> None:
-        super()._release_threads()
-        for stand_ins in self._trial.stand_ins.values():
-            stand_ins.close()
+    def _end_current_thread(self) -> NoReturn:
+        """End a thread that would otherwise retry its Calls for ever."""
+        raise SystemExit
 
     def _count_commands(self) -> int:
         return self.operations
@@ -188,20 +110,6 @@ class ClerkConfig(Cluster):
                 self.wait_for(thread, 0.05)
                 client.check_progress()
 
-    def _call_wait_for_client(self, thread: threading.Thread, client: CheckedClient) -> None:
-        """Call `wait_for_client`, unless a subclass uses this name for a purpose of its own.
-
-        Lab 3's Config is older than the name. So a subclass may have other parameters there, or call `join` from there.
-        """
-        if thread in self._awaited or not _accepts(self.wait_for_client, thread, client):
-            ClerkConfig.wait_for_client(self, thread, client)
-            return
-        self._awaited.add(thread)
-        try:
-            self.wait_for_client(thread, client)
-        finally:
-            self._awaited.discard(thread)
-
     def wait_for(self, thread: threading.Thread, seconds: float) -> None:
         """Wait up to `seconds` until a thread has ended. Raise a background failure, and check the time limit."""
         thread.join(seconds)
@@ -212,9 +120,9 @@ class ClerkConfig(Cluster):
     def _is_paced(self) -> bool:
         return bool(self._trial.slow_ends and self.clients)
 
-    def _pace_only_retries(self) -> None:
-        """Slow down the retries of all clerks, for a test that chooses the time of each operation itself."""
-        self._paces_only_retries = True
+    @property
+    def _paces_retries(self) -> bool:
+        return self._is_paced
 
     def _wait_for_burst(self) -> None:
         """Join the clients that pause, or begin a pause."""
@@ -224,9 +132,6 @@ class ClerkConfig(Cluster):
         time.sleep(self._next_burst - now)
 
     # --- checks ---
-
-    def _patience(self) -> float:
-        return PATIENCE
 
     def _must_answer_since(self) -> float | None:
         """Return since when the servers have to answer a client for which the test waits. None: they need not.
@@ -238,43 +143,6 @@ class ClerkConfig(Cluster):
     def _describe_hang(self, operation: OpenOperation) -> str:
         """Return the facts about an operation that has not returned for PATIENCE."""
         raise NotImplementedError
-
-    def check_answers(self) -> None:
-        """Check that the pending operations return within 20 s. A majority of each group must be up and connected."""
-        while any(user.is_about_to_call for user in self._clerk_users):
-            self.sleep(POLL)
-        operations = [(user, user.call) for user in self._clerk_users]
-        began = self.seconds()
-        deadline = began + MAX_DELAY
-        with self._checks.begin("the clerks get their answers from the majority"):
-            for user, call in operations:
-                while user.call is call and call is not None:
-                    if self.seconds() > deadline:
-                        self._trial.note_hang(call, began)
-                        facts = f"client {user.number} has reached a connected majority for {MAX_DELAY:g} s"
-                        self.fail(f"{call.as_call} has not returned", facts, kind="duty", cause="duty")
-                    self.sleep(POLL)
-
-    def _check_sizes(self, groups: Sequence[ServiceGroup], maxraftstate: int) -> None:
-        """Fail the test if a group's saved states stay beyond their limit. Each group must be able to commit.
-
-        A state may exceed the limit until its server has applied its log. A deposed leader even keeps its uncommitted
-        entries until others replace them, so only a majority counts.
-        """
-        deadline = self.seconds() + TRIMMING_TIME
-        for group in groups:
-            if maxraftstate < 0 and group.SnapshotSize() > 0:
-                message = "maxraftstate is -1, but snapshot is non-empty!"
-                self.fail(message, f"in {group._name}", kind="snapshot too large", servers=group._numbers)
-            while maxraftstate >= 0 and (size := group._state_size_of_majority()) > 8 * maxraftstate:
-                if self.seconds() > deadline:
-                    self.fail(
-                        f"logs were not trimmed ({size} > 8*{maxraftstate})",
-                        f"a majority of the servers {list(group._numbers)} stayed above it for {TRIMMING_TIME:g} s",
-                        kind="log too large",
-                        servers=group._numbers,
-                    )
-                self.sleep(POLL)
 
     def check_history(self) -> None:
         """Fail the test if the recorded operations are not linearizable."""
@@ -293,15 +161,6 @@ class ClerkConfig(Cluster):
             check.result = "linearizable" if judgement.verdict == "ok" else "undecided"
 
 
-def _accepts(function: Any, *args: Any) -> bool:
-    """Return whether an object can be called with these arguments."""
-    try:
-        inspect.signature(function).bind(*args)
-    except TypeError, ValueError:
-        return False
-    return True
-
-
 class ClerkUser[OperationType: OpenOperation]:
     """Calls the methods of a clerk for a test, and knows which operation has not returned."""
 
@@ -311,27 +170,15 @@ class ClerkUser[OperationType: OpenOperation]:
         self.number = number
         self.ends: dict[int, str] = {}  # the name of the clerk's end to each server, if they are one group
         self.call: OperationType | None = None  # the operation that has not returned yet
-        self.own_ends: list[Any] = []  # the ClerkEnds whose Calls are recorded
-        self.last_requests: deque[Request] = deque(maxlen=KEPT_REQUESTS)  # on these ends, without retries
+        self.own_ends: list[Any] = []  # the ClerkEnds that belong to this client
         self._begun = 0  # operations in other threads than the main one
-        self._thread: threading.Thread | None = None  # of the last `scenario.begin`
         cfg._clerk_users.append(self)
 
     def adopt(self, ends: Iterable[Any]) -> None:
-        """Record the Calls on these ends of the clerk from now on."""
+        """Let the clerk's ends know their client, and so its current operation."""
         for end in ends:
             end.client = self
             self.own_ends.append(end)
-
-    def note_request(self, request: Request) -> None:
-        last = self.last_requests[-1] if self.last_requests else None
-        if last is None or (last.method, last.args) != (request.method, request.args):
-            self.last_requests.append(request)
-
-    @property
-    def is_about_to_call(self) -> bool:
-        """Whether a scenario has begun an operation whose thread has not reached the clerk yet."""
-        return self.call is None and self._thread is not None and self._thread.is_alive()
 
     def _supervise(self, name: str, function: Callable[[], Any]) -> Any:
         """Call a function that uses the clerk, and return its result. `name` is for the log of checks.
@@ -347,18 +194,17 @@ class ClerkUser[OperationType: OpenOperation]:
         results: list[Any] = []
         with self.cfg._checks.step(name):
             thread = self.cfg.spawn(f"client {self.number}", lambda: results.append(function()))
-            self.cfg._call_wait_for_client(thread, self)
+            self.cfg.wait_for_client(thread, self)
             self.cfg.check()
         return results[0]
 
     def check_progress(self) -> None:
         """Fail the test if an operation takes too long although the servers have to answer."""
-        call, since = self.call, self.cfg._must_answer_since()
-        if (
-            call is not None
-            and since is not None
-            and self.cfg.seconds() - max(call.called, since) > self.cfg._patience()
-        ):
-            self.cfg._trial.note_hang(call, max(call.called, since))
+        call, must_answer_since = self.call, self.cfg._must_answer_since()
+        if call is None or must_answer_since is None:
+            return
+        waits_since = max(call.called, must_answer_since)
+        if self.cfg.seconds() - waits_since > PATIENCE:
+            self.cfg._trial.note_hang(call, waits_since)
             facts = f"client {self.number} called it at {call.called:.2f} s; {self.cfg._describe_hang(call)}"
             raise LabFailure(f"{call.as_call} has not returned", facts, cause="deadlock", kind="no return")

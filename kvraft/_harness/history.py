@@ -12,23 +12,15 @@ import functools
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
-from typing import Any, Literal
+from typing import Literal
 
 from kvraft._harness.contradictions import Contradiction, find_contradiction, first_contradiction
 from kvraft._harness.linearizability import MAX_STEPS, SearchResult, check
 from kvraft._harness.operation import Operation, by_key
-from labrpc.harness.wording import MAX_VALUE
 
-__all__ = ["Contradiction", "Judgement", "Operation", "describe", "find_contradiction", "first_contradiction", "judge"]
+__all__ = ["Contradiction", "Judgement", "Operation", "find_contradiction", "first_contradiction", "judge"]
 
 SHORT_SEARCH = 50_000  # steps
-MAX_DESCRIBED = 1000  # operations in a picture
-STEPS_DESCRIBED = 200_000
-"""The limit of steps when `describe` must judge a history itself.
-
-It is lower than MAX_STEPS, because these are histories of tests that failed for another reason. Too many of their
-operations may overlap for a complete search.
-"""
 
 
 @dataclass(frozen=True)
@@ -51,12 +43,12 @@ def judge(
     short = min(SHORT_SEARCH, max_steps)
     if contradiction := first_contradiction(history):
         operations = undecided[contradiction.get.key]
-        result = _search(operations, short, pause)  # a picture shows how far an order gets
+        result = search(operations, short, pause)  # a picture shows how far an order gets
         return Judgement("illegal", contradiction.get.key, str(contradiction), operations, result)
     results: dict[str, SearchResult] = {}
     for steps in sorted({short, max_steps}):
         for key, operations in list(undecided.items()):
-            result = results[key] = _search(operations, steps, pause)
+            result = results[key] = search(operations, steps, pause)
             if result.verdict == "illegal":
                 return Judgement("illegal", key, _explain(operations, result), operations, result)
             if result.verdict == "ok":
@@ -67,9 +59,7 @@ def judge(
     return Judgement("ok")
 
 
-def _search(
-    operations: Sequence[Operation], max_steps: int, pause: Callable[[], object] = lambda: None
-) -> SearchResult:
+def search(operations: Sequence[Operation], max_steps: int, pause: Callable[[], object] = lambda: None) -> SearchResult:
     result = check(operations, _Store(operations), max_steps, pause)
     if result.verdict != "illegal":
         return result
@@ -78,50 +68,6 @@ def _search(
     while order and operations[order[-1]].returned == math.inf:
         order.pop()
     return replace(result, order=tuple(order))
-
-
-def describe(history: Iterable[Operation], judgement: Judgement | None = None) -> dict[str, Any]:
-    """Describe the history of one key for a picture: a wrong or undecided key, or else the one with most clients.
-
-    operations   client, kind, value, time of the call, time of the return (None: it did not return), and position in
-                 the order that the checker found, from 0 (-1: the order does not contain the operation)
-    candidates   indexes in `operations`: one of these operations would have to come next in the order, but none can
-    left_out     the number of operations that are not in `operations`
-
-    `operations` has at most MAX_DESCRIBED operations: those called closest in time to the end of the order, or the
-    first ones if the history is correct.
-    """
-    judgement = judgement or judge(history, STEPS_DESCRIBED)
-    if judgement.verdict == "ok":
-        keys = by_key(history)
-        if not keys:
-            return {}
-        key = max(keys, key=lambda key: (len({o.client for o in keys[key]}), len(keys[key])))
-        judgement = Judgement("ok", key, "", keys[key], _search(keys[key], MAX_STEPS))
-    operations, result = judgement.operations, judgement.result
-    assert result is not None
-    positions = {number: position for position, number in enumerate(result.order)}
-    order_end = operations[result.order[-1]].called if result.order and judgement.verdict != "ok" else 0.0
-    shown = sorted(range(len(operations)), key=lambda i: abs(operations[i].called - order_end))[:MAX_DESCRIBED]
-    shown.sort(key=lambda i: operations[i].called)
-    return {
-        "key": judgement.key,
-        "verdict": judgement.verdict,
-        "explanation": judgement.explanation,
-        "operations": [
-            (
-                o.client,
-                o.kind,
-                _tail(o.value),
-                o.called,
-                o.returned if o.returned < math.inf else None,
-                positions.get(i, -1),
-            )
-            for i, o in ((i, operations[i]) for i in shown)
-        ],
-        "candidates": [shown.index(i) for i in result.candidates if i in shown],
-        "left_out": len(operations) - len(shown),
-    }
 
 
 _State = tuple[int, int, int]
@@ -170,7 +116,3 @@ def _explain(operations: Sequence[Operation], result: SearchResult) -> str:
     stuck = min((operations[i] for i in result.candidates), key=lambda o: o.returned)
     end = f"after {operations[result.order[-1]]}" if result.order else "at the beginning"
     return f"no order of the operations explains {stuck}; the longest possible one ends {end}"
-
-
-def _tail(value: str) -> str:
-    return value if len(value) <= 2 * MAX_VALUE else f"...{value[-2 * MAX_VALUE :]}"

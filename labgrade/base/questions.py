@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from labgrade.base.program import PROGRAM
-from labrpc.harness.wording import MAX_LISTED, listed, shown_path
+from labwatch.wording import MAX_LISTED, listed, shown_path
 
 
 class Answer(NamedTuple):

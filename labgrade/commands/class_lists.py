@@ -11,7 +11,7 @@ from labgrade.store.decisions import Column, Status
 from labgrade.store.grades_folder import GradesFolder
 from labgrade.students.meanings import Meanings
 from labgrade.students.roster_columns import title_key
-from labrpc.harness.wording import listed, shown_path, whole_path
+from labwatch.wording import listed, shown_path, whole_path
 
 
 def with_class_lists(folder: GradesFolder, options: argparse.Namespace) -> tuple[Course, list[str]]:

@@ -19,7 +19,7 @@ from labgrade.students.lookup import Lookup
 from labgrade.students.matching import NOBODY
 from labgrade.students.readings import NameReader, choices
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, one_line, shown_path
+from labwatch.wording import listed, one_line, shown_path
 
 
 def remove(options: argparse.Namespace) -> None:

@@ -15,7 +15,7 @@ from labgrade.results.failure_files import take_failure_files
 from labgrade.results.grades import Failure
 from labgrade.results.notes import notes_on_edited_files
 from labgrade.results.texts import describe_grade
-from labrpc.harness.wording import listed, shown_path
+from labwatch.wording import listed, shown_path
 
 
 def explain(options: argparse.Namespace) -> None:

@@ -16,7 +16,7 @@ from labgrade.students.lookup import Lookup
 from labgrade.students.roster import Roster
 from labgrade.students.roster_dates import in_zone
 from labgrade.students.student import Student
-from labrpc.harness.wording import listed, one_line, shown
+from labwatch.wording import listed, one_line, shown
 
 
 def extend(options: argparse.Namespace) -> None:

@@ -28,7 +28,8 @@ from labgrade.store.grades_folder import (
     read_format,
     read_settings,
 )
-from labrpc.harness.wording import counted, shown_path
+from labrpc.harness.wording import counted
+from labwatch.wording import shown_path
 
 
 @contextlib.contextmanager

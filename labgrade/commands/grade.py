@@ -26,7 +26,8 @@ from labgrade.store.grades_folder import SETTINGS, FolderSettings, GradesFolder,
 from labgrade.store.intake import add_submissions
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import check_kept_copy
-from labrpc.harness.wording import counted, joined, listed, shown_path
+from labrpc.harness.wording import counted, joined
+from labwatch.wording import listed, shown_path
 
 
 def grade(options: argparse.Namespace) -> None:

@@ -16,8 +16,8 @@ from labgrade.store.graded_class import GradedClass
 from labgrade.store.grades_folder import DECISIONS, GradesFolder
 from labgrade.store.trial_results import Graded
 from labgrade.worker.run_folder import RunFolder
-from labrpc.harness.wording import shown_path
 from labrun.report.trials_table import table
+from labwatch.wording import shown_path
 
 
 def status(options: argparse.Namespace) -> None:

@@ -9,7 +9,7 @@ from labgrade.commands.folder import for_changing, save_and_publish
 from labgrade.results.input_table import list_inputs
 from labgrade.store.course import Course
 from labgrade.store.decisions import Undo
-from labrpc.harness.wording import one_line, shown_path
+from labwatch.wording import one_line, shown_path
 
 
 def undo(options: argparse.Namespace) -> None:

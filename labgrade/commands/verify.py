@@ -27,9 +27,9 @@ from labgrade.store.grades_folder import disk_errors
 from labgrade.students.lateness import Lateness
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, shown_path
 from labrun.labs.description import Piece
 from labrun.report.scoring import Scoring
+from labwatch.wording import listed, shown_path
 
 SOLUTION, SKELETON = "solution", "skeleton"  # the names of the submissions
 

@@ -23,9 +23,9 @@ from typing import Any
 from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.handout.lab_copy import TEMPLATES
-from labrpc.harness.wording import listed
 from labrun.installation.lab_files import install_command
 from labrun.installation.version import OLDEST_PYTHON, lab_version
+from labwatch.wording import listed
 
 
 def read_manifest(folder: Path, name: str) -> dict[str, Any]:

@@ -33,7 +33,7 @@ from labgrade.store.outdated_results import Conditions
 from labgrade.students.readings import NameReader
 from labgrade.submissions.export_names import safe_name
 from labgrade.submissions.installed_packages import packages_for
-from labrpc.harness.wording import listed, shown_path
+from labwatch.wording import listed, shown_path
 
 REASON = "converted from version 1.x"
 

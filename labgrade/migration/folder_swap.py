@@ -16,7 +16,7 @@ from labgrade.migration.old_folder import OWN_FILES, has_results
 from labgrade.migration.version_2_0 import PLATFORM_CSV, convert_in_place
 from labgrade.store.folder_lock import LOCK, mark_results_behind
 from labgrade.store.grades_folder import BACKUP, FORMAT, PRIVATE, RESERVED, SETTINGS, read_format
-from labrpc.harness.wording import shown_path
+from labwatch.wording import shown_path
 
 NOTES = ".conversion"  # in the backup, so that the command that completes a conversion can print them
 

@@ -35,7 +35,7 @@ from labgrade.store.grades_folder import (
 )
 from labgrade.students.lookup import Lookup
 from labgrade.students.student import Student
-from labrpc.harness.wording import listed, shown_path
+from labwatch.wording import listed, shown_path
 
 REASON = "converted from version 2.0"
 OLD_INPUTS, OFFERED, OLD_GRADES = "inputs.json", "offered.csv", "grades.json"

@@ -15,7 +15,7 @@ from labgrade.students.matching import NOBODY
 from labgrade.students.readings import NameReader
 from labgrade.submissions.export_names import readings
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, shown_path, whole_path
+from labwatch.wording import listed, shown_path, whole_path
 
 
 class OldSubmission:

@@ -16,7 +16,8 @@ from labgrade.results.upload.rules import GradebookEntry
 from labgrade.students.matches import Matches, joined_names
 from labgrade.students.student import Student
 from labgrade.submissions.similar_submissions import alike
-from labrpc.harness.wording import counted, listed, shown_path
+from labrpc.harness.wording import counted
+from labwatch.wording import listed, shown_path
 
 MAX_ABSENT = 10  # students that the terminal lists; the class page has all
 

@@ -24,7 +24,7 @@ from labgrade.students.matches import joined_names
 from labgrade.students.score_column import scaled
 from labgrade.students.student import Student
 from labgrade.students.unread_parts import question_about_list
-from labrpc.harness.wording import one_line, shown_path
+from labwatch.wording import one_line, shown_path
 
 REMOVE_ONE = Answer("To leave out the one that should not count", "remove {out} NAME")
 MEMBER_IN_QUESTION = "the gradebook has a different grade for a member of the group"  # her partners may read this

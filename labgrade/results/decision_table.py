@@ -12,7 +12,7 @@ from labgrade.store import decisions as kinds
 from labgrade.store.decisions import AboutFiles, AboutGrade, AboutSubmission, Decision
 from labgrade.store.extensions import find_student
 from labgrade.students.matching import NOBODY
-from labrpc.harness.wording import one_line, shown, shown_path, whole_path
+from labwatch.wording import one_line, shown, shown_path, whole_path
 
 
 class DecisionRow(NamedTuple):

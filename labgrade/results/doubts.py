@@ -19,7 +19,7 @@ from labgrade.store.decisions import DIGITS, Choose, Correct, Late
 from labgrade.store.graded_class import GradedClass
 from labgrade.students.lateness import DECIDE, Lateness
 from labgrade.students.roster_columns import title_key
-from labrpc.harness.wording import listed, one_line
+from labwatch.wording import listed, one_line
 
 RUN_TRIALS = Answer("To run them", "grade --out {out}")
 

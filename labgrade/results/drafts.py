@@ -32,7 +32,7 @@ from labgrade.store.decisions import (
 )
 from labgrade.store.grades_folder import DECISIONS, GradesFolder
 from labgrade.students.score_column import plain_grade
-from labrpc.harness.wording import listed, one_line
+from labwatch.wording import listed, one_line
 
 
 def complete_drafts(folder: GradesFolder, *, expects_inputs: bool = False) -> list[Decision]:

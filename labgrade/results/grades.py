@@ -22,7 +22,7 @@ from labgrade.students.score_column import scaled
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrpc.harness.wording import counted, listed, one_line, shown
+from labrpc.harness.wording import counted
 from labrun.labs import part_in_name
 from labrun.labs.description import Piece
 from labrun.record import Cause, Record, without_numbers
@@ -30,6 +30,7 @@ from labrun.report.mistakes import failures_by_mistake
 from labrun.report.scoring import cost_of_hunt, is_charged
 from labrun.report.trials_table import grouped
 from labrun.run.trial_id import TrialKey
+from labwatch.wording import listed, one_line, shown
 
 MAX_STAFF_NOTES = 10  # a grade lists this many, and only counts the rest
 MAX_FILES = 10  # that a grade names for one piece

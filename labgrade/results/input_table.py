@@ -9,7 +9,8 @@ from typing import NamedTuple
 from labgrade.store.grades_folder import UPLOADS, GradesFolder
 from labgrade.store.places import download_id
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import counted, shown_path, whole_path
+from labrpc.harness.wording import counted
+from labwatch.wording import shown_path, whole_path
 
 
 class InputRow(NamedTuple):

@@ -17,7 +17,7 @@ from labgrade.store.course import Course
 from labgrade.store.policy_file import note_on_edited_policy
 from labgrade.students.matches import joined_names
 from labgrade.students.student import Student
-from labrpc.harness.wording import listed, shown_path, whole_path
+from labwatch.wording import listed, shown_path, whole_path
 
 
 def list_notes(results: ClassResults) -> list[str]:

@@ -16,10 +16,11 @@ from labgrade.results.grades import (
     paper_summary,
     warnings_of,
 )
-from labrpc.harness.wording import counted, joined, shown_seeds
+from labrpc.harness.wording import counted, joined
 from labrun.report.scoring import Scoring
 from labrun.report.trials_table import table
 from labrun.session.command_line import shell
+from labwatch.wording import shown_seeds
 
 MESSAGE = 200  # the most characters of a message in a table
 NAMES = 30  # the most characters of students' names in a table

@@ -9,7 +9,7 @@ from labgrade.store.current_files import Current, topic_of_rival
 from labgrade.store.decisions import DIGITS, Confirm, Correct
 from labgrade.store.places import download_id
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import shown_path, whole_path
+from labwatch.wording import shown_path, whole_path
 
 ACCEPT = "accept {out} {names}"
 CHOOSE = "regrade {out} {name} --file"

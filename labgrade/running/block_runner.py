@@ -32,8 +32,8 @@ from labgrade.sandbox.process import MEGABYTE, Process
 from labgrade.store.trial_results import Block, Graded, Unjudged
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import RunFolder, Stage
-from labrpc.harness.wording import shown, shown_path
 from labrun.record import Cause
+from labwatch.wording import shown, shown_path
 
 SIDE_BY_SIDE = 3  # trials in real time for each processor: their servers sleep most of the time
 POLL = 1.0  # s between two looks at a process

@@ -15,7 +15,7 @@ from labgrade.sandbox import bubblewrap
 from labgrade.sandbox.confine import STAGE, USER_NAME
 from labgrade.sandbox.files import DEVICES, TEMPORARY, VisibleFiles, check_reachable
 from labgrade.sandbox.process import Process, SandboxError, SandboxJob, take_user
-from labrpc.harness.wording import listed, shown_path
+from labwatch.wording import listed, shown_path
 
 Rights = dict[str, Any]  # arguments of labgrade.sandbox.confine.confine
 

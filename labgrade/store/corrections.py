@@ -18,7 +18,7 @@ from labgrade.store.versions import add_download, examine_version
 from labgrade.submissions.export_names import group_files, names_a_person
 from labgrade.submissions.file_stamps import stamp_of
 from labgrade.submissions.submission import Submission, examine
-from labrpc.harness.wording import listed, one_line, shown_path, whole_path
+from labwatch.wording import listed, one_line, shown_path, whole_path
 
 _EDIT_A_COPY = "copy the submission into a new folder, put the file in its place there, and pass that folder"
 

@@ -20,7 +20,7 @@ from labgrade.students.matching import find, match
 from labgrade.students.readings import NameReader
 from labgrade.students.score_column import ScoreColumn
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import listed, one_line
+from labwatch.wording import listed, one_line
 
 MISREAD = Question(
     "a class list or a decision has changed which files belong together",

@@ -9,7 +9,7 @@ from labgrade.store.class_lists import ListHistory, Row
 from labgrade.store.decisions import Decisions, Extension
 from labgrade.students.lookup import Lookup
 from labgrade.students.student import Person, Student
-from labrpc.harness.wording import listed, one_line
+from labwatch.wording import listed, one_line
 
 
 class Extensions:

@@ -11,8 +11,8 @@ import msgspec
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import update_file
 from labgrade.submissions.submission import DOCUMENTS
-from labrpc.harness.wording import listed
 from labrun.labs.own import FILE_NAME
+from labwatch.wording import listed
 
 CONDITIONS = "conditions.json"
 

@@ -11,7 +11,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.program import PROGRAM
 from labgrade.store.grades_folder import FolderSettings, PolicyFile
-from labrpc.harness.wording import listed, shown_path, whole_path
+from labwatch.wording import listed, shown_path, whole_path
 
 FIXED_KEYS = {"seed", "mode", "timeout", "memory", "give_up", "paper"}  # Grading.fixed_settings
 ADDED_UP = {"points", "tests"}  # keys whose options add to the policy's value

@@ -18,11 +18,11 @@ from labgrade.base.policy import Grading
 from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import RunFolder, RunPlan, Stage
-from labrpc.harness.wording import shown
 from labrun.record import COSTLY, Record
 from labrun.report.tally import Tally
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.run.trial_id import TrialKey
+from labwatch.wording import shown
 
 STAGES: tuple[Stage, ...] = ("trials", "scenarios", "hunt")
 

@@ -11,7 +11,7 @@ from labgrade.students.lookup import Lookup
 from labgrade.students.roster import Roster
 from labgrade.submissions.export_names import plain_name, readings
 from labgrade.submissions.submission import Submission
-from labrpc.harness.wording import one_line
+from labwatch.wording import one_line
 
 
 def choices(names: Sequence[ExportName]) -> str:

@@ -23,7 +23,7 @@ from labgrade.students.roster_columns import EMAIL, IDENTIFYING, IGNORE, UNDERST
 from labgrade.students.roster_dates import Submitted, means_no_date, read_delay
 from labgrade.students.student import OwnDates, Student
 from labgrade.students.student_index import StudentIndex
-from labrpc.harness.wording import listed, shown
+from labwatch.wording import listed, shown
 
 MAX_MEGABYTES, MAX_ROWS, MAX_COLUMNS = 20, 50_000, 5_000
 ENCODINGS = ["utf_8", "utf_16", "utf_16_le", "utf_16_be", "cp1252"]  # with all encodings, the library garbles names

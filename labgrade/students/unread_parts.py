@@ -9,7 +9,7 @@ from labgrade.base.questions import Answer, Question
 from labgrade.platforms import PLATFORMS
 from labgrade.students.meanings import STATUSES
 from labgrade.students.roster import Roster
-from labrpc.harness.wording import listed, one_line
+from labwatch.wording import listed, one_line
 
 MAX_TITLES = 12  # in a question
 ANY_DATE = re.compile(r"\b\d\d?([-./])\d\d?\1\d\d\b|\b\d\d?\D{1,15}\b20\d\d\b|\b20\d\d\D\s?\d\d?\D\s?\d")  # in any form

@@ -28,9 +28,9 @@ from labgrade.submissions.safe_copy import (
     SubmissionCopy,
     is_ignored,
 )
-from labrpc.harness.wording import one_line
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import PARTS_OF_ENVIRONMENT, SIGNS_OF_ENVIRONMENT
+from labwatch.wording import one_line
 
 Kind = Literal["zip", "tar", ""]
 """The kind of an archive. A tar may be compressed. "" means that a file is no archive."""

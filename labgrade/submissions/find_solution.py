@@ -11,11 +11,12 @@ from typing import NamedTuple
 
 from labgrade.submissions.safe_copy import MEGABYTE, Refused, SubmissionCopy
 from labgrade.submissions.similar_submissions import long_outlines
-from labrpc.harness.wording import joined, listed, one_line
+from labrpc.harness.wording import joined
 from labrun.labs import LABS, pieces_from
 from labrun.labs.description import Piece
 from labrun.labs.own import FILE_NAME
 from labrun.solution.in_folder import LAB, TooMuchSource
+from labwatch.wording import listed, one_line
 
 RESERVED = LAB - {lab.package for lab in LABS if lab.yields_parts}
 """The names that mean the lab's modules in a submission. They never change, because stored gradings depend on them."""

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.submission_copy import can_hold_solution
-from labrpc.harness.wording import listed, one_line
+from labwatch.wording import listed, one_line
 
 
 class Attempt(NamedTuple):

@@ -16,11 +16,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Protocol
 
-from labrpc.harness.wording import one_line
 from labrun.installation.lab_files import PICTURES, SCENARIOS
 from labrun.labs.description import Piece
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import Folder, parts_of_environment
+from labwatch.wording import one_line
 
 MEGABYTE = 1_000_000
 PIECE = 1 << 16  # bytes of one read; Python allocates more than that with mmap, which is slower

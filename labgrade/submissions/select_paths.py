@@ -10,7 +10,7 @@ from labgrade.platforms import gradescope
 from labgrade.submissions.archives import kind_by_name, names_in_zip
 from labgrade.submissions.export_names import ReadName, without_suffix
 from labgrade.submissions.safe_copy import is_ignored
-from labrpc.harness.wording import listed, shown_path, whole_path
+from labwatch.wording import listed, shown_path, whole_path
 
 CLASSROOM_SCORES = "scores.csv"  # Classroom 50 writes it beside the repositories that it downloads
 

@@ -25,10 +25,10 @@ from labgrade.submissions.kept_copy import copy_out, digests_in, is_intact, keep
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Refused, SubmissionCopy
 from labgrade.submissions.submission_copy import copy_submission
-from labrpc.harness.wording import one_line, shown_path, whole_path
 from labrun.labs import DEFAULT_LAB
 from labrun.labs.description import Piece
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
+from labwatch.wording import one_line, shown_path, whole_path
 
 DEFAULT_PIECE = DEFAULT_LAB.subject
 DOCUMENTS = (".md", ".rst", ".html", ".pdf", ".png", ".jpg", ".svg")  # no trial reads these

@@ -36,8 +36,8 @@ from labgrade.submissions.safe_copy import (
     make_folder,
     without_python_suffix,
 )
-from labrpc.harness.wording import one_line
 from labrun.solution.in_folder import Folder
+from labwatch.wording import one_line
 
 MAX_NESTING = 8  # of archives in archives; an archive can contain itself
 UNSUPPORTED = (".rar", ".7z", ".py.gz", ".py.bz2", ".py.xz")

@@ -1,5 +1,8 @@
 """The exception with which the harness fails a test."""
 
+import errno
+import os
+import sys
 from collections.abc import Sequence
 from typing import Literal
 
@@ -50,6 +53,16 @@ class LabFailure(AssertionError):
         self.cause = cause or self.cause
         self.kind = kind
         self.servers = tuple(servers)
+
+
+def describe_exception(e: BaseException) -> str:
+    """Return an exception's class and text, or only the class if it belongs to the solution and has no valid text."""
+    try:
+        if isinstance(e, OSError) and e.errno == errno.EMFILE and sys.platform != "win32":
+            return f"OSError: {e}; the limit is {os.sysconf('SC_OPEN_MAX'):,}"
+        return f"{type(e).__name__}: {e}" if str(e) else type(e).__name__
+    except Exception:
+        return type(e).__name__
 
 
 def kind_of(error: BaseException | None) -> FailureKind:

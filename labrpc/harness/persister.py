@@ -26,7 +26,7 @@ def contents_of(buffer: Buffer) -> bytes:
 class Persister:
     """The storage of one server."""
 
-    _server_number: int | None = None  # see labrpc.harness.stacks.threads.number_of
+    _server_number: int | None = None  # see labwatch.stacks.threads.number_of
 
     def __init__(self, observer: Observer | None = None) -> None:
         self._observer = observer

@@ -1,63 +1,9 @@
-"""Shorten, escape, count and list things for messages.
+"""Shorten values, and count and list things, for the messages of failures."""
 
-Text from a solution may have any size and content, so it passes through `shown` or `one_line` where it enters.
-A user sees four ways to shorten a text:
+from collections.abc import Callable, Iterable, Mapping
 
-    shown        keeps the beginning of a message. `one_line` and `whole_path` call it for names and for paths
-    cut          keeps both ends of a log
-    short_repr   keeps the beginning of a value, and gives its length, which tells long commands apart
-    short_end    keeps the end of a value that Appends have extended, and gives its length
-
-The modules that pytest loads in every project import this one inside their functions: a project may have a `labrpc` of
-its own.
-"""
-
-import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from pathlib import Path
-from typing import Protocol
-
-MAX_TEXT = 2000  # characters
-MAX_PATH = 4096  # characters; Linux allows no longer path
-MAX_NAME = 100  # characters of a name, such as a file's
+MAX_TEXT = 2000  # characters of a message, or of a line in the log
 MAX_VALUE = 60  # characters of a value that is shown whole
-MAX_WORD = 80  # characters; a longer word may be cut
-MAX_LISTED = 10  # names in a list; the others are only counted
-
-# --- shortening and escaping ---
-
-
-def shown(text: str, limit: int = MAX_TEXT) -> str:
-    """Return the text as it can be shown: at most `limit` characters, with unprintable ones except newlines escaped."""
-    text = text[: limit + 1]
-    if not text.isprintable():
-        text = "".join(c if c.isprintable() or c == "\n" else ascii(c)[1:-1] for c in text.expandtabs(4))
-    return text if len(text) <= limit else f"{_first_words(text, limit - 4)} ..."
-
-
-def _first_words(text: str, most: int) -> str:
-    """Return at most `most` characters of a longer text. Cut a word only if it is the first one, or very long."""
-    ends = [space.start() for space in re.finditer(r"(?<=\S)\s", text[: most + 1])]
-    return text[: ends[-1] if ends and most - ends[-1] <= MAX_WORD else most]
-
-
-def one_line(text: str, limit: int = MAX_NAME) -> str:
-    """Return the text as `shown` does, with newlines escaped, too."""
-    return shown(text[: limit + 1].replace("\n", "\\n"), limit)
-
-
-def whole_path(path: str) -> str:
-    """Return a path as `one_line` does, but with its end, which the user needs to find or to type it."""
-    return one_line(path, MAX_PATH)
-
-
-def cut(text: str, most: int) -> str:
-    """Remove the middle of a text that is longer than `most` characters."""
-    if len(text) <= most:
-        return text
-    half = most // 2
-    first, last = _first_words(text, half), _first_words(text[: -half - 2 : -1], half)[::-1]
-    return f"{first}\n... {len(text) - len(first) - len(last)} characters left out ...\n{last}"
 
 
 def short_repr(value: object, show: Callable[[object], str] = repr) -> str:
@@ -73,14 +19,6 @@ def short_end(text: str) -> str:
     return repr(text) if len(text) <= MAX_VALUE else f"...{text[-MAX_VALUE:]!r} of {len(text)} characters"
 
 
-def shown_path(path: Path) -> str:
-    """Return a path of the user's own: relative, if it lies in the current folder."""
-    return str(path.relative_to(Path.cwd()) if path.is_relative_to(Path.cwd()) else path)
-
-
-# --- counting and listing ---
-
-
 def counted(number: int, noun: str, plural: str = "") -> str:
     """Count things: "1 trial", "20 trials", or with a `plural` "2 entries"."""
     return f"1 {noun}" if number == 1 else f"{number} {plural or noun + 's'}"
@@ -92,37 +30,10 @@ def joined(words: Iterable[object], last_word: str = "and") -> str:
     return f"{', '.join(most)} {last_word} {last}" if most else last
 
 
-def listed(names: Sequence[str], most: int = MAX_LISTED, show: Callable[[str], str] = one_line) -> str:
-    """List the first names, each shortened and escaped by `show`, and count the others: "a, b and 7 more"."""
-    first = ", ".join(map(show, names[:most]))
-    return f"{first} and {len(names) - most} more" if len(names) > most else first
-
-
 def named_servers(servers: Iterable[int]) -> str:
     """Name servers in a sentence: "server 0", or "servers 0, 1 and 2"."""
     in_order = sorted(servers)
     return f"{'server' if len(in_order) == 1 else 'servers'} {joined(in_order)}"
-
-
-def shown_seeds(seeds: Iterable[int]) -> str:
-    """List seeds: "seed 5" or "seeds 5, 7". Of many seeds, list the lowest ones and add "..."."""
-    numbers = [str(seed) for seed in sorted(seeds)]
-    if len(numbers) > MAX_LISTED:
-        numbers[MAX_LISTED:] = ["..."]
-    return f"{'seed' if len(numbers) == 1 else 'seeds'} {', '.join(numbers)}"
-
-
-# --- times and messages ---
-
-
-class Timed(Protocol):
-    @property
-    def time(self) -> float: ...
-
-
-def time_of(event: Timed | None) -> str:
-    """Return the time of an event in a trial, as in "0.605 s"."""
-    return "an unknown time" if event is None else f"{event.time:.3f} s"
 
 
 def by_servers(descriptions: Mapping[int, str]) -> dict[str, str]:
@@ -131,10 +42,3 @@ def by_servers(descriptions: Mapping[int, str]) -> dict[str, str]:
     for server, description in descriptions.items():
         servers.setdefault(description, []).append(server)
     return {description: named_servers(numbers) for description, numbers in servers.items()}
-
-
-def describe_fields(fields: Mapping[str, object]) -> str:
-    """Describe the fields of a request or a reply, as in "Client=7, Seq=2"."""
-    if not fields:  # labgob does not send a field that has its zero value
-        return "only empty fields (0, '' or False)"
-    return ", ".join(f"{name}={short_repr(value)}" for name, value in fields.items())

@@ -8,9 +8,9 @@ from pathlib import Path
 
 import msgspec
 
-from labrpc.harness.stacks.source_files import no_syntax_warnings
 from labrun.installation.lab_files import HOME, MANIFEST
 from labrun.installation.version import running_python, version_numbers
+from labwatch.stacks.source_files import no_syntax_warnings
 
 
 class NoRuff(Exception):

@@ -16,13 +16,14 @@ The words come from these attributes of the entry:
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from labrpc.harness.wording import joined, shown
+from labrpc.harness.wording import joined
 from labrun.check.checks import HUNT
 from labrun.check.entries import Entry
 from labrun.report.sections import fit_failure, history_of, rows_of, with_next_step
 from labrun.report.sentences import wrap
 from labrun.report.trials_table import table
 from labrun.solution.dismissals import comment_for
+from labwatch.wording import shown
 
 MAX_SUMMARY = 150  # characters of a message in the index
 NAMES_OF_KINDS = {"slow duty": "slow in a liveness check"}  # scripts read the stored kinds, which cannot change

@@ -13,7 +13,6 @@ from pathlib import Path
 
 import pytest
 
-from labrpc.harness.wording import listed
 from labrun.check.checks import HUNT, checks_for
 from labrun.check.course_python import NoRuff, syntax_errors_in_grading
 from labrun.check.jobs import Job, RunningJob
@@ -42,6 +41,7 @@ from labrun.session.hunts.checklist import ChecklistLine
 from labrun.session.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
 from labrun.solution.dismissals import dismissals_in
 from labrun.solution.stateless_modules import may_keep_state
+from labwatch.wording import listed
 
 SECONDS_BETWEEN_LINES = 0.25  # of progress
 ROWS_BELOW = 4  # of a report: the verdict, a note and the prompt

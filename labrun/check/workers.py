@@ -15,9 +15,9 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-from labrpc.harness.wording import shown
 from labrun.check.worker import serve
 from labrun.run.isolated.protocol.processor import WORKER_NUMBER
+from labwatch.wording import shown
 
 MAX_JOBS = 40  # of a worker, because pytest keeps some memory of each session
 NICENESS = 15

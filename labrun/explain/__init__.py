@@ -14,7 +14,6 @@ import traceback
 from typing import NamedTuple
 
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.wording import shown
 from labrun.explain.reruns import rerun
 from labrun.record import cause_of
 from labrun.report.stored_finding import NO_FAILURE, StoredFinding, likely_cause
@@ -22,6 +21,7 @@ from labrun.run.busy_machine import TooBusy
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_settings import LabTest
 from labwatch.findings.finding import no_cause, no_facts
+from labwatch.wording import shown
 
 SELF_EXPLANATORY = ("exit", "forbidden")  # a call such as breakpoint() has cut the trial short, so all else is missing
 

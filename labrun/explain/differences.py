@@ -4,10 +4,10 @@ import itertools
 import re
 from collections.abc import Iterator
 
-from labrpc.harness.wording import one_line, shown
 from labrun.record import cause_of, message_of
 from labrun.run.trial_result import TrialResult
 from labwatch.journal import Printed, as_json
+from labwatch.wording import one_line, shown
 
 MAX_EVENT, MAX_SENTENCE = 110, 500  # characters
 

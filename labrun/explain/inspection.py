@@ -5,13 +5,13 @@ A mistake may take hundreds of trials to fail a test, but its wrong step is in t
 
 from typing import NamedTuple
 
-from labrpc.harness.wording import shown
 from labrun.explain.stored_form import store_wrong_step
 from labrun.report.stored_finding import StoredFinding
 from labrun.run.evidence import has_facts
 from labrun.run.trial_result import TrialResult
 from labwatch.findings.finding import Finding
 from labwatch.source import Line
+from labwatch.wording import shown
 
 MAX_FINDINGS = 20  # of a trial
 

@@ -3,12 +3,12 @@
 import re
 from collections.abc import Iterable
 
-from labrpc.harness.cluster import TIME_LIMIT
-from labrpc.harness.wording import shown
+from labrpc.harness.config import TIME_LIMIT
 from labrun.report.stored_finding import FoundBy, StoredFinding
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.finding import Family, Finding
+from labwatch.wording import shown
 
 LARGE_FLOAT = re.compile(r"\b\d{5,}\.\d{3}\b")  # may be the reading of a simulated clock
 

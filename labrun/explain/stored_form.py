@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from labrpc.harness.wording import one_line, shown
 from labrun.explain.excerpts import make_excerpts
 from labrun.explain.sanitizing import sanitize_facts, stored
 from labrun.record import cause_of, is_harm
@@ -17,6 +16,7 @@ from labwatch.findings.highlights import Highlight, find_highlights, with_excerp
 from labwatch.findings.locate import facts_of_report, locate, main_finding, most_telling_line
 from labwatch.findings.wording import code_at, quote, word, word_briefly
 from labwatch.source import Line
+from labwatch.wording import one_line, shown
 
 
 def store_failure(findings: Sequence[Finding], lines: Sequence[Highlight], result: TrialResult) -> StoredFinding:

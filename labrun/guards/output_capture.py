@@ -7,7 +7,7 @@
 A solution may replace the streams, as in `sys.stdout = io.TextIOWrapper(sys.stdout.buffer)`. Python closes the file
 under a discarded wrapper, but pytest still needs that file. So the solution gets stand-ins that cannot be closed.
 
-A line belongs to the server in whose method it was printed (labrpc.harness.stacks.threads.server_at).
+A line belongs to the server in whose method it was printed (labwatch.stacks.threads.server_at).
 """
 
 import io
@@ -18,10 +18,11 @@ from contextlib import suppress
 from typing import Any, Self
 
 from labrpc.harness.observer import TrialObserver
-from labrpc.harness.stacks.threads import server_at
-from labrpc.harness.wording import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT
 from labrun.guards.output_limit import MAX_KEPT, keep_end
 from labrun.installation.pytest_internals import is_capture_file
+from labwatch.stacks.threads import server_at
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

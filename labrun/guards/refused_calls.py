@@ -8,16 +8,16 @@ from pathlib import Path
 from types import FrameType
 from typing import Any, NoReturn
 
-from labrpc.harness.config import Trial
 from labrpc.harness.failures import LabFailure
 from labrun.guards.debugger_calls import debugger_replaced
+from labrun.harness.trial import SupervisedTrial
 
 __tracebackhide__ = True
 
 _exit = os._exit
 
 
-def _fail(trial: Trial | None, failure: LabFailure) -> NoReturn:
+def _fail(trial: SupervisedTrial | None, failure: LabFailure) -> NoReturn:
     if trial is not None:
         trial.fail_later(failure)  # also if the solution catches what is raised here
     raise failure
@@ -35,7 +35,7 @@ def replaced(owner: Any, name: str, value: object) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def exit_refused(current: Callable[[], Trial | None]) -> Iterator[None]:
+def exit_refused(current: Callable[[], SupervisedTrial | None]) -> Iterator[None]:
     """Let `os._exit` fail the test. It would end the process, and the results of all tests would be lost.
 
     pytest-timeout may still call it, and so may a process that the solution has forked.
@@ -52,7 +52,9 @@ def exit_refused(current: Callable[[], Trial | None]) -> Iterator[None]:
         yield
 
 
-def debugger_refused(current: Callable[[], Trial | None], option: str) -> contextlib.AbstractContextManager[None]:
+def debugger_refused(
+    current: Callable[[], SupervisedTrial | None], option: str
+) -> contextlib.AbstractContextManager[None]:
     """Let a call that starts a debugger fail the test. `option` has started this process, which has no terminal."""
 
     def refuse(call: str, caller: FrameType) -> NoReturn:

@@ -12,7 +12,6 @@ from pathlib import Path
 from random import Random
 from typing import Any, Literal
 
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import explain
 from labrun.explain.differences import ending_of
 from labrun.explain.similar_failure import symptom_of
@@ -34,6 +33,7 @@ from labrun.solution.solutions import Solutions
 from labsim import Unsupported
 from labsim.scheduler.core import Schedule
 from labwatch.source import Source
+from labwatch.stacks.frames import paused_garbage_collector
 
 __tracebackhide__ = True
 

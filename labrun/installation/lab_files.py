@@ -5,6 +5,7 @@ Handouts, sandboxes, the lab's version and the checks of a solution all derive t
 
 import functools
 import importlib.util
+from collections.abc import Iterable
 from pathlib import Path
 
 from labrun.installation.home import HOME as HOME
@@ -20,6 +21,10 @@ PACKAGES = ("labgob", "labrpc", *STUDENT_PACKAGES, "labsim", "labwatch", "labrun
 
 LAB = [HOME / package for package in ("labgob", "labrpc", *STUDENT_PACKAGES)]
 """The folders of the packages that a lab test uses."""
+
+_SHARED_ATTACHED = ("labwatch.stacks", "labrun.harness")
+ATTACHED = tuple(dict.fromkeys([*_SHARED_ATTACHED, *(package for lab in LABS for package in lab.attached)]))
+"""The packages of the tools that extend the harness. A world loads them, but not the packages around them."""
 
 MANIFEST = ".lab.json"
 """The file in a handout that describes what was handed out (labgrade.handout)."""
@@ -54,14 +59,18 @@ def _modules_in(package: str) -> list[str]:
     return [module for module in modules if module != package]
 
 
-SHARED_HARNESS = ("labgob", *_modules_in("labgob"), "labrpc", "labrpc.harness", *_modules_in("labrpc.harness"))
+def _with_modules(packages: Iterable[str]) -> list[str]:
+    return [module for package in packages for module in (package, *_modules_in(package))]
+
+
+SHARED_HARNESS = tuple(_with_modules(["labgob", "labrpc", *_SHARED_ATTACHED]))
 """The modules of the harness that all labs use."""
 
 
 def harness_of(lab: Lab) -> tuple[str, ...]:
     """Return the modules that a solution of a lab must not change."""
     inner = [module for piece in lab.pieces if piece.package for module in _modules_in(f"{piece.package}._harness")]
-    return (*SHARED_HARNESS, *lab.harness_modules, *inner)
+    return (*SHARED_HARNESS, *lab.harness_modules, *inner, *_with_modules(lab.attached))
 
 
 HARNESS = tuple(dict.fromkeys(module for lab in LABS for module in harness_of(lab)))

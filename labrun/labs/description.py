@@ -107,7 +107,8 @@ class Lab:
     optional_tests: tuple[str, ...] = ()  # a grading and --check leave them out, unless the policy gives them points
 
     package: str = ""  # for students, with the harness and the reference solution
-    harness: str = "labrpc.harness"  # the module with the class Trial, whose `make_config` the tests get
+    harness: str = "labrun.harness.config"  # the module with the class Trial, whose `make_config` the tests get
+    attached: tuple[str, ...] = ()  # the packages in labrun.labs that extend its harness, and that a world loads
     harness_modules: tuple[str, ...] = ()  # the public modules of the lab's packages that a solution must not change
     sign_of_tests: str = ""  # a regular expression for calls of this harness, in tests that do not import `package`
     yields_parts: bool = False  # whether a course's tests on another harness keep the names of the parts for themselves

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.wording import cut
 from labrun.installation.version import digest_of, lab_version
 from labrun.record import SCHEMA, Kind, Record, to_line
+from labwatch.wording import cut
 
 RECORDS = "records.jsonl"
 MOST_LOGS = 20  # for each kind of failure

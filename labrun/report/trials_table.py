@@ -4,10 +4,11 @@ import statistics
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
-from labrpc.harness.wording import counted, shown_seeds
+from labrpc.harness.wording import counted
 from labrun.record import Kind, Record, without_numbers
 from labrun.report.mistakes import failures_by_mistake
 from labrun.report.tally import Tally
+from labwatch.wording import shown_seeds
 
 LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"
 

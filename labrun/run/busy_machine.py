@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 import pytest
 
-from labrpc.harness.cluster import TIME_LIMIT
+from labrpc.harness.config import TIME_LIMIT
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
 from labrun.record import Cause, cause_of, is_harm, message_of
 from labrun.report.trials_table import LOAD_REMEDY

@@ -7,11 +7,11 @@ from pathlib import PurePath
 from typing import Any
 from warnings import WarningMessage
 
-from labrpc.harness.failures import servers_of
-from labrpc.harness.stacks.threads import describe_exception, is_of_program
+from labrpc.harness.failures import describe_exception, servers_of
 from labrun.record import cause_of, message_of
 from labwatch.source import Complaint, Line, Raised, Source
 from labwatch.source.lines import Span
+from labwatch.stacks.threads import is_of_program
 
 REMOTE_FRAME = re.compile(r'^  File "(.+)", line (\d{1,9}), in ([\w<>]{1,80})$', re.MULTILINE)
 CAUSES_WITH_FACTS = ("lab", "died", "paper", "duty", "deadlock")

@@ -75,7 +75,7 @@ class FloodWatch:
             self._exchanges.clear()
             self._bursts.clear()
             self._since = self._now()
-        groups = self._cfg._numbers_of_groups
+        groups = [group.numbers for group in self._cfg._groups]
         if any(sender in group and receiver in group for group in groups):
             threads = self._flood_between_peers((sender, receiver, hash((request.args, reply))))
         elif receiver in groups[0]:

@@ -9,7 +9,6 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from labrpc.harness.stacks.threads import Stacks, number_of
 from labrun.installation.lab_files import harness_of
 from labrun.labs import DEFAULT_LAB
 from labrun.solution.load import add_entry_points, check_imports, check_offers, load_error
@@ -17,6 +16,7 @@ from labrun.solution.locate import Solution
 from labsim import SimulationError, World
 from labsim.scheduler.core import Schedule, WakeUpLatency
 from labsim.scheduler.thread_dump import ThreadState
+from labwatch.stacks.threads import Stacks, number_of
 
 __tracebackhide__ = True
 

@@ -32,13 +32,13 @@ from random import Random
 from types import CodeType, FrameType
 from typing import NamedTuple
 
-from labrpc.harness.stacks.threads import server_at
 from labrun.solution import pinned_files
 from labsim import World
 from labsim.scheduler.core import SECOND
 from labsim.scheduler.primitives import Lock, is_held_by
 from labwatch import Journal
 from labwatch.journal import Stalled
+from labwatch.stacks.threads import server_at
 
 __tracebackhide__ = True
 

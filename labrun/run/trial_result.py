@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 from warnings import WarningMessage
 
-from labrpc.harness.config import Trial
 from labrpc.harness.failures import kind_of
+from labrun.harness.trial import SupervisedTrial
 from labrun.record import AttributeRead, cause_of
 from labrun.run.evidence import complaints_of_labgob, describe_error, has_facts, line_at
 from labrun.run.trial_settings import FOR_PICTURE, TrialSettings
@@ -69,7 +69,7 @@ class TrialResult:
     error: BaseException | None = None  # None after a pass
     _: KW_ONLY
     warnings: Sequence[WarningMessage] = ()  # that Python's `warnings` has seen
-    trial: Trial | None = None  # of the harness; None if the test has created no servers
+    trial: SupervisedTrial | None = None  # of the harness; None if the test has created no servers
     journal: Journal | None = None  # the last RING events, if they are kept
     recording: Recording | None = None  # the changes of fields, if they were recorded
     rules: RuleCheck | None = None  # if they have judged the trial
@@ -113,7 +113,7 @@ class TrialResult:
         if rules is None and self.journal is not None:
             rules = new_rule_check(self.settings, self.journal)
             rules = rules and rules.read()
-        has_own_clocks = self.trial is not None and self.trial.new_clock is not None
+        has_own_clocks = self.trial is not None and self.trial.has_own_clocks
         if rules and (has_own_clocks or self.was_starved):
             rules.ignore_timing()
         return rules

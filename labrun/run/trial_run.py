@@ -15,8 +15,9 @@ from dataclasses import replace
 from types import ModuleType
 from typing import Any
 
-from labrpc.harness.config import Config, Trial
+from labrpc.harness.config import Config
 from labrpc.harness.observer import TrialObserver
+from labrun.harness.trial import SupervisedTrial
 from labrun.labs.description import EntryPoint
 from labrun.record import is_harm
 from labrun.run.hiding import no_output
@@ -68,7 +69,7 @@ class TrialRun(ABC):
     def __init__(self, settings: TrialSettings, out: Out) -> None:
         self.settings = settings
         self.out = out
-        self.trial: Trial | None = None
+        self.trial: SupervisedTrial | None = None
         self.journal: Journal | None = None
         self.rules: RuleCheck | None = None
         self.seen = Observations()
@@ -168,4 +169,4 @@ class TrialRun(ABC):
         s = self.settings
         entries = {entry.role: entry for piece in s.lab.pieces for entry in piece.entry_points}
         makers = {role: self._maker(entries[role], make) for role, make in s.solutions.makers(load).items()}
-        return import_module(s.lab.harness).Trial.of(makers, s.streams, out, observer, virtual=s.sim)
+        return import_module(s.lab.harness).Trial(makers, s.streams, out, observer, virtual=s.sim)

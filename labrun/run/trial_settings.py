@@ -12,7 +12,6 @@ from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
-from labrpc.harness.cluster import TIME_LIMIT
 from labrun.installation.lab_files import harness_of
 from labrun.labs import PARTS, part_in_name
 from labrun.labs.description import Lab
@@ -91,7 +90,6 @@ class TrialSettings:
     schedule: Schedule = "random"
     race_share: float | None = None  # the value of --race-share, or None without the race detector
     keep_journal: bool = False
-    time_limit: float = TIME_LIMIT  # of the harness outside the world, where a conftest.py or a fixture changes it
 
     # In virtual time, without isolated servers.
     sim_check: bool = False  # run the trial again in a second process, and compare

@@ -24,15 +24,13 @@ from pathlib import Path
 from types import FrameType, TracebackType
 from typing import TYPE_CHECKING, Any
 
-from labrpc.harness.cluster import TIME_LIMIT
-from labrpc.harness.config import Config, Trial
+from labrpc.harness.config import TIME_LIMIT, Config
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.stacks.thread_report import describe_hang, describe_thread, list_threads
-from labrpc.harness.stacks.threads import ThreadFacts, function_of
 from labrun import HOME, LAB
 from labrun.guards.integrity import SavedAttributes, refuse_changes
 from labrun.guards.output_capture import OutputCapture
 from labrun.guards.refused_calls import exit_refused, replaced
+from labrun.installation.lab_files import ATTACHED
 from labrun.labs.description import EntryPoint
 from labrun.record import cause_of
 from labrun.run.floods import FloodWatch
@@ -66,6 +64,8 @@ from labsim.scheduler.thread_dump import ThreadState
 from labsim.scheduler.wait_sampler import WaitSampler
 from labsim.trace import Event, compare
 from labwatch import Journal
+from labwatch.stacks.thread_report import describe_hang, describe_thread, list_threads
+from labwatch.stacks.threads import ThreadFacts, function_of
 
 if TYPE_CHECKING:
     from labrun.run.trial_recorder import TrialRecorder
@@ -103,7 +103,7 @@ class VirtualTimeRun(WorldRun):
         with self._recorded():
             self.simulate(test, trace=self.settings.sim_check)
 
-    def _prepare_trial(self, world: World, trial: Trial) -> None:
+    def _prepare_trial(self, world: World, trial: Any) -> None:
         """Let a lab's subclass set up the harness's trial before the test makes its servers."""
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
@@ -161,6 +161,7 @@ class VirtualTimeRun(WorldRun):
         world = World(
             s.streams,  # the seed
             fresh=[*LAB, s.file.parent, *s.solutions.folders],
+            subpackages=ATTACHED,
             keep=s.harness,
             stateless=STATELESS,
             sources=pinned_files.PINNED,
@@ -186,7 +187,7 @@ class VirtualTimeRun(WorldRun):
         world.scheduler.on_busy = self._note_busy_loop
         sleeps = LockedSleeps(s.is_own)
         world.scheduler.on_sleeping_holder = sleeps.examine
-        world.scheduler.is_examining = lambda frame: frame.f_code.co_qualname == "BaseTrial.examine_threads"
+        world.scheduler.is_examining = lambda frame: frame.f_code.co_qualname == "SupervisedTrial.examine_threads"
         self._storm = ThreadStorm(world.scheduler.threads, s.is_own)
         world.scheduler.on_start = self._storm.note_start  # a recorder replaces it
 
@@ -215,7 +216,7 @@ class VirtualTimeRun(WorldRun):
             self.watch_for_harm(config, journal, world.import_module("threading"))
             if s.ends_floods and journal is not None:
                 journal.replies = FloodWatch(config, self.stalls, world.now, get_ident).see_reply
-            world.scheduler.set_limit(min(trial.time_limit, s.ends_at + 0.1))  # a recorder stops at a later event
+            world.scheduler.set_limit(min(TIME_LIMIT, s.ends_at + 0.1))  # a recorder stops at a later event
             return config
 
         try:

@@ -1,13 +1,10 @@
 """The base of the trials whose test and harness run in a simulated world: in virtual time, or with isolated servers."""
 
-import sys
 from collections.abc import Callable
-from dataclasses import replace
 from operator import attrgetter
 from typing import Any
 
-from labrpc.harness.cluster import TIME_LIMIT, describe_timeout
-from labrpc.harness.config import Config
+from labrpc.harness.config import TIMED_OUT, Config
 from labrpc.harness.failures import LabFailure
 from labrun.guards.protected_files import limit_hidden_files
 from labrun.run.trial_run import TrialRun
@@ -24,9 +21,6 @@ class WorldRun(TrialRun):
 
     def run(self, test: LabTest) -> None:
         limit_hidden_files()
-        time_limit = getattr(sys.modules.get(self.settings.lab.harness), "TIME_LIMIT", TIME_LIMIT)
-        if time_limit != self.settings.time_limit:
-            self.settings = replace(self.settings, time_limit=time_limit)
         super().run(test)
 
     def _start_journal(self, world: World) -> Journal | None:
@@ -43,8 +37,6 @@ class WorldRun(TrialRun):
 
     def _load_test(self, world: World, test: LabTest) -> Callable[[Callable[..., Config]], object]:
         """Load the test function into the world."""
-        if self.settings.time_limit != TIME_LIMIT:
-            vars(world.import_module(self.settings.lab.harness))["TIME_LIMIT"] = self.settings.time_limit
         owner: Any = world.load(self.settings.file.stem, self.settings.file)
         if test.instance is not None:
             class_name, attributes = test.instance
@@ -55,5 +47,4 @@ class WorldRun(TrialRun):
 
     def _out_of_time(self, threads: str) -> LabFailure:
         """Return the failure of a world that has reached its time limit."""
-        limit = self.trial.time_limit if self.trial else TIME_LIMIT
-        return LabFailure(describe_timeout(limit), threads, kind="no progress")
+        return LabFailure(TIMED_OUT, threads, kind="no progress")

@@ -4,10 +4,10 @@ import ast
 import re
 from collections.abc import Iterator
 
-from labrpc.harness.stacks.source_files import read_source
-from labrpc.harness.wording import shown
 from labrun.solution.locate import Solution
 from labwatch.source.liveness import never_true_branches
+from labwatch.stacks.source_files import read_source
+from labwatch.wording import shown
 
 _PATH = re.compile(r"/(tmp|var|home|root|mnt|Users|dev/shm)(/|$)|[A-Z]:[\\/]\w")
 

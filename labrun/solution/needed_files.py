@@ -64,7 +64,7 @@ def _imports_in(source: bytes) -> frozenset[str]:
 
 def _parse(source: bytes) -> ast.Module:
     """Return the tree of a program. One that Python refuses has an empty tree, and loading it reports why."""
-    from labrpc.harness.stacks.source_files import no_syntax_warnings  # not above: every project loads this
+    from labwatch.stacks.source_files import no_syntax_warnings  # not above: every project loads this
 
     try:
         with no_syntax_warnings():

@@ -8,9 +8,9 @@ import sys
 from dataclasses import dataclass
 from typing import Any, NamedTuple, cast
 
-from labrpc.harness.stacks.source_files import no_syntax_warnings
-from labrpc.harness.wording import shown
 from labrun.solution.needed_files import statements_of
+from labwatch.stacks.source_files import no_syntax_warnings
+from labwatch.wording import shown
 
 
 class Outline(NamedTuple):

@@ -14,10 +14,10 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple, TypeGuard
 
-from labrpc.harness.stacks.source_files import name_of, read_source
-from labrpc.harness.wording import shown
 from labrun.solution.locate import Solution
 from labwatch.source.code import CHANGING_METHODS
+from labwatch.stacks.source_files import name_of, read_source
+from labwatch.wording import shown
 
 MOST = 5  # that are named
 MAKERS = frozenset({"list", "dict", "set", "bytearray", "defaultdict", "deque", "Counter", "OrderedDict"})

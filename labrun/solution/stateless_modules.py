@@ -9,7 +9,7 @@ import ast
 from collections.abc import Iterator
 from pathlib import Path
 
-from labrpc.harness.stacks.source_files import name_of, read_source
+from labwatch.stacks.source_files import name_of, read_source
 
 # Functions whose results cannot change, or cannot affect a server.
 HARMLESS_CALLS = frozenset(

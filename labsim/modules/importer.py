@@ -8,8 +8,9 @@ import what they always did. An import looks for a module in this order:
 2. shims (labsim.modules.stdlib_shims) for `threading`, `time`, `queue`, `random` and others, which are not in
    `sys.modules`;
 3. other modules of the standard library, which are the real ones;
-4. modules on `sys.path` below a `fresh` folder, such as the lab's packages, which are executed for the world,
-   unless they are stateless and an earlier world has executed them (labsim.modules.shared_modules);
+4. modules on `sys.path` below a `fresh` folder, such as the lab's packages, and modules in one of the `subpackages`.
+   They are executed for the world, unless they are stateless and an earlier world has executed them
+   (labsim.modules.shared_modules);
 5. modules beside a file that was given to `load`, such as a solution's helpers, which are executed for the world, also
    by `from .helper import x`. A helper that imports the file itself gets the module that `load` has created. If a
    solution `raft.py` imports from the lab's package `raft`, it gets the lab's, which comes first;
@@ -61,6 +62,7 @@ class Importer:
     def __init__(
         self,
         fresh: Sequence[Path],
+        subpackages: Sequence[str],
         stateless: Sequence[str],
         sources: Mapping[str, bytes],
         shims: Shims,
@@ -69,6 +71,7 @@ class Importer:
     ) -> None:
         self.modules: dict[str, ModuleType] = {}
         self._set_fresh(fresh)
+        self._prefixes = tuple(f"{package}." for package in subpackages)
         own_builtins = copy_module(builtins, __import__=self.import_)
         own_util = copy_module(importlib.util, module_from_spec=self._module_from_spec)
         own_importlib = copy_module(importlib, import_module=self.import_module, __import__=self.import_, util=own_util)
@@ -135,7 +138,7 @@ class Importer:
             name = importlib.util.resolve_name("." * level + name, (globals or {}).get("__package__"))
         module = self._loaded(name)
         if module is None:
-            if not self._is_ours(name.partition(".")[0]):
+            if not (self._is_in_subpackage(name) or self._is_ours(name.partition(".")[0])):
                 return _real_import(name, globals, locals, fromlist or (), 0)
             module = self.load_dotted(name)
         if not fromlist:
@@ -175,6 +178,9 @@ class Importer:
             name = importlib.util.resolve_name(name, package)
         return self.import_(name, {"__name__": package}, fromlist=("__name__",))
 
+    def _is_in_subpackage(self, name: str) -> bool:
+        return f"{name}.".startswith(self._prefixes)
+
     def _is_ours(self, top: str) -> bool:
         if top in self.modules or top in self._copies or top in REEXECUTED:
             return True
@@ -192,6 +198,8 @@ class Importer:
         if module is not None:
             return module
         above, _, last = name.rpartition(".")
+        if f"{name}." in self._prefixes:  # the package around it is the process's, and must not refer to this world
+            return self._load(name, importlib.import_module(above))
         parent = self.load_dotted(above) if above else None
         module = self._loaded(name) or self._load(name, parent)  # the package may have imported it itself
         if parent is not None:

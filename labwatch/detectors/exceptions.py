@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from labrpc.harness.wording import joined, time_of
+from labrpc.harness.wording import joined
 from labwatch import journal as j
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
@@ -17,6 +17,7 @@ from labwatch.source import Line, Source
 from labwatch.source.code import Variable
 from labwatch.state.recording import Owner, Raise
 from labwatch.state.values import value_text
+from labwatch.wording import time_of
 
 MAX_CHANGES = 2
 MAX_INPUTS = 2  # assignments that are shown with the failing line

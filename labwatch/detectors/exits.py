@@ -3,11 +3,11 @@
 import ast
 from collections.abc import Iterator
 
-from labrpc.harness.stacks.threads import ThreadExit
 from labwatch.detectors.waits import ALL_DELAYS, has_stalled
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import SYMPTOM, Finding, Link, Stack, detects
 from labwatch.source import Line
+from labwatch.stacks.threads import ThreadExit
 
 MAX_TIME_TO_END = 2.0  # s after a crash in which the threads of the killed instance may still end
 

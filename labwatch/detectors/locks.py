@@ -7,7 +7,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
-from labrpc.harness.stacks.threads import ThreadFacts
 from labrpc.harness.wording import counted, joined
 from labwatch import journal as j
 from labwatch.detectors.waits import (
@@ -39,6 +38,7 @@ from labwatch.findings.finding import (
 )
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line, SelfDeadlock
+from labwatch.stacks.threads import ThreadFacts
 from labwatch.state.recording import Blockage, Wait
 from labwatch.trial_model import Call
 

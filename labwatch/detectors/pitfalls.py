@@ -4,11 +4,12 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 import labgob
-from labrpc.harness.wording import counted, time_of
+from labrpc.harness.wording import counted
 from labwatch.detectors.locks import stuck_requests
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import PITFALL, Finding, diagnosis
 from labwatch.source import Line, code_patterns
+from labwatch.wording import time_of
 
 
 @diagnosis("lost reply", PITFALL)

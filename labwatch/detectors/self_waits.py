@@ -7,13 +7,13 @@ import ast
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
-from labrpc.harness.stacks.source_files import name_of
-from labrpc.harness.stacks.threads import ThreadFacts
 from labwatch.detectors.waits import ALL_DELAYS, has_stalled
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import DEFECT, Finding, Link, Stack, diagnosis
 from labwatch.source import Line, Source
 from labwatch.source.data_flow import argument_for, assignments_before, names_of_object, nodes_at
+from labwatch.stacks.source_files import name_of
+from labwatch.stacks.threads import ThreadFacts
 
 BLOCKED = "thread waits for a blocked one"
 GETS, PUTS = ("get", "get_nowait"), ("put", "put_nowait")

@@ -13,11 +13,12 @@ import ast
 from collections.abc import Iterator
 from itertools import pairwise
 
-from labrpc.harness.stacks.source_files import name_of
-from labrpc.harness.wording import joined, shown
+from labrpc.harness.wording import joined
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import DEFECT, SLIP, Finding, detects, diagnosis
 from labwatch.source import Source
+from labwatch.stacks.source_files import name_of
+from labwatch.wording import shown
 
 MAX_CODE = 34  # characters of a quoted expression
 TARGET_POSITIONS = {"Thread": 1, "Timer": 1, "submit": 0}  # of the function among the arguments

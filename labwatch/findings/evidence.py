@@ -9,10 +9,10 @@ from labwatch.trial_model import Call, CallModel
 
 if TYPE_CHECKING:
     from labrpc.harness.failures import FailureKind
-    from labrpc.harness.stacks.threads import ThreadExit, ThreadFacts
     from labwatch.findings.finding import Finding
     from labwatch.journal import Event, Journal
     from labwatch.source import CallSite, Complaint, Raised, SelfDeadlock, Source
+    from labwatch.stacks.threads import ThreadExit, ThreadFacts
     from labwatch.state.recording import Recording
 
 

@@ -4,11 +4,11 @@ import math
 from collections.abc import Container, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
-from labrpc.harness.wording import one_line
 from labwatch.source.lines import Line
 from labwatch.state.recording import Change, Origin, Owner
 from labwatch.state.values import ABSENT
 from labwatch.state.visits import Visit
+from labwatch.wording import one_line
 
 MAX_FACTS = 6
 MAX_TEXT = 400  # characters

@@ -9,7 +9,6 @@ import math
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from labrpc.harness.stacks.source_files import is_docstring
 from labwatch import journal as j
 from labwatch.findings.busy_senders import busiest_senders
 from labwatch.findings.contradiction import ConflictingActions, actions_in
@@ -22,6 +21,7 @@ from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.source.lines import distinct
 from labwatch.source.unreached import last_reached
+from labwatch.stacks.source_files import is_docstring
 from labwatch.state.recording import Branch, Change, Owner
 
 STILL = 1.0  # s, which is longer than an election timeout

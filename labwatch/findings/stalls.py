@@ -8,14 +8,14 @@ import ast
 from collections.abc import Iterator
 from typing import Any
 
-from labrpc.harness.stacks.source_files import head_of, name_of
-from labrpc.harness.wording import listed
 from labwatch import journal as j
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line
+from labwatch.stacks.source_files import head_of, name_of
+from labwatch.wording import listed
 
 MAX_LINES = 5  # in the list of stalled lines
 

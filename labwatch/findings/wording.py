@@ -4,13 +4,13 @@ import linecache
 from collections.abc import Container, Iterable
 from dataclasses import replace
 
-from labrpc.harness.wording import one_line
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import Family, Finding
 from labwatch.findings.highlights import Highlight
 from labwatch.findings.locate import most_telling_line, pointed_to
 from labwatch.source import Line
 from labwatch.source.lines import describe
+from labwatch.wording import one_line
 
 MAX_CODE = 140  # characters of a quoted line
 MAX_FUNCTIONS = 3  # that one cause names; more of them would point nowhere

@@ -10,7 +10,6 @@ from typing import Any, Literal
 
 import msgspec
 
-from labrpc.harness.wording import shown
 from labwatch import journal as j
 from labwatch.messages import decoded
 from labwatch.picture.header import (
@@ -28,6 +27,7 @@ from labwatch.stored_journal import MAX_SERVERS
 from labwatch.trial_model import Call, handlers_of
 from labwatch.views.grouped_narrator import narrate
 from labwatch.views.narrator import Narrator, microseconds
+from labwatch.wording import shown
 
 MAX_TEXT = 300  # characters of a command, a note or a printed line
 MAX_TITLE = 500

@@ -28,7 +28,7 @@ class RaceHeader(msgspec.Struct):
 
 
 class KeyHistory(msgspec.Struct):
-    """The operations of clients on one key in lab 3 (kvraft._harness.history.describe)."""
+    """The operations of clients on one key in lab 3 (labrun.labs.service.harness.history_picture)."""
 
     key: str
     verdict: Literal["ok", "illegal", "unknown"]

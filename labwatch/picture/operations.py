@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 from typing import Any
 
-from labrpc.harness.wording import shown
 from labwatch.picture.data import MAX_TEXT, PictureData
 from labwatch.picture.header import from_header
+from labwatch.wording import shown
 
 
 def operations_data(trial: PictureData) -> dict[str, Any]:

@@ -1,6 +1,6 @@
 """The periods in which a server is down, disconnected or partitioned, and in which a client may not reach a server.
 
-The events say what the test has done. Their effects are those in labrpc.harness.group: for example, `connect` joins a
+The events say what the test has done. Their effects are those in labrpc.harness.config: for example, `connect` joins a
 server to both sides of a partition.
 """
 

@@ -11,11 +11,11 @@ import ast
 from collections import defaultdict
 from typing import NamedTuple
 
-from labrpc.harness.stacks.source_files import name_of
 from labwatch.messages import plainly
 from labwatch.source.index import Source
 from labwatch.source.lines import Line, describe
 from labwatch.source.liveness import computes_a_name, may_run_unmentioned, mentioned
+from labwatch.stacks.source_files import name_of
 
 MAX_WAY = 4  # functions
 

@@ -4,10 +4,10 @@ import ast
 from collections.abc import Collection, Iterator
 from itertools import pairwise
 
-from labrpc.harness.stacks.source_files import blocks_of, head_of, name_of
 from labwatch.messages import plainly
 from labwatch.source.index import Source
 from labwatch.source.lines import Line, Span
+from labwatch.stacks.source_files import blocks_of, head_of, name_of
 
 Variable = tuple[str, ...]
 """The attributes on the way to a value, without indices and keys: ("peers", "next") for `self.peers[i].next`."""

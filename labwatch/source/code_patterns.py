@@ -7,10 +7,10 @@ may be harmless where it stands, so a diagnosis combines it with its effect in t
 import ast
 from collections.abc import Iterator
 
-from labrpc.harness.stacks.source_files import is_docstring, name_of
 from labwatch.source.data_flow import nodes_at
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
+from labwatch.stacks.source_files import is_docstring, name_of
 
 
 def _handlers(source: Source, service: str, name: str) -> list[ast.FunctionDef]:

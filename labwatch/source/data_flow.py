@@ -3,9 +3,9 @@
 import ast
 from collections.abc import Iterable, Iterator, Sequence
 
-from labrpc.harness.stacks.source_files import head_of, name_of
 from labwatch.source.index import Source
 from labwatch.source.lines import Line
+from labwatch.stacks.source_files import head_of, name_of
 
 
 def nodes_at(line: Line, source: Source) -> list[ast.AST]:

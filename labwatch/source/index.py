@@ -16,11 +16,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
-from labrpc.harness.stacks.source_files import SourceFile, is_docstring, name_of, read_source, short_name
 from labwatch.messages import plainly
 from labwatch.source.lines import Line
 from labwatch.source.liveness import first_statement, live_statements, never_true_branches
 from labwatch.source.match_statements import without_match
+from labwatch.stacks.source_files import SourceFile, is_docstring, name_of, read_source, short_name
 
 Ran = Mapping[str, set[tuple[int, int]]]
 """By the path of each loaded file: the line and column of each statement that has begun to run."""

@@ -7,8 +7,8 @@ import ast
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 
-from labrpc.harness.stacks.source_files import SourceFile, blocks_of, head_of, is_docstring, name_of
 from labwatch.messages import plainly
+from labwatch.stacks.source_files import SourceFile, blocks_of, head_of, is_docstring, name_of
 
 
 def live_statements(files: Sequence[SourceFile], ran: set[ast.stmt], *, is_complete: bool) -> set[ast.stmt]:

@@ -11,7 +11,7 @@ Each `if` has the line of its case. The result is only read, and never executed.
 import ast
 import copy
 
-from labrpc.harness.stacks.source_files import SourceFile
+from labwatch.stacks.source_files import SourceFile
 
 
 def without_match(file: SourceFile) -> SourceFile:

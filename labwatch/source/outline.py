@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Literal
 
-from labrpc.harness.stacks.source_files import head_of, is_docstring, read_source
 from labwatch.source.lines import Line
+from labwatch.stacks.source_files import head_of, is_docstring, read_source
 
 type Kind = Literal[
     "simple", "def", "if", "else", "while", "for", "match", "case", "try", "except", "finally", "with"

@@ -13,8 +13,8 @@ from collections.abc import Callable, Container, Iterable, Iterator
 from types import FrameType
 from typing import NamedTuple
 
-from labrpc.harness.stacks.source_files import blocks_of, is_docstring
 from labwatch.source.lines import Line
+from labwatch.stacks.source_files import blocks_of, is_docstring
 from labwatch.state.visits import LOOPS, Visit, Visits, function_around
 
 NEW_FLAGS = "_labsim_trace_new"  # the builtin that an instrumented module needs, which is `bytearray`

@@ -14,7 +14,7 @@ import sys
 from collections.abc import Callable
 from types import FrameType
 
-from labrpc.harness.stacks.source_files import is_docstring
+from labwatch.stacks.source_files import is_docstring
 
 Visit = tuple[int, ...]
 """The number of one call of a function, and then that of the latest round of each loop, the outermost loop first.

@@ -8,13 +8,13 @@ from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from typing import Any, ClassVar, NamedTuple
 
-from labrpc.harness.declared_fields import as_declared
-from labrpc.harness.wording import describe_fields, one_line
 from labwatch import journal as j
+from labwatch.declared_fields import as_declared
 from labwatch.messages import decoded
 from labwatch.state.recording import Change
 from labwatch.state.values import Key, Path, Value
 from labwatch.trial_model import Call, CallModel
+from labwatch.wording import describe_fields, one_line
 
 MAX_METHOD, MAX_FIELDS = 40, 60  # characters
 METHOD_STYLES = ("method0", "method1", "method2", "method3")  # of arrows; all later methods share the style "other"

@@ -35,12 +35,12 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal, NamedTuple
 
-from labrpc.harness.wording import one_line
 from labwatch import journal as j
 from labwatch.state.recording import Change
 from labwatch.trial_model import Call, handlers_of
 from labwatch.views.grouped_narrator import narrate
 from labwatch.views.narrator import Narrator, fields_of_reply, method_name
+from labwatch.wording import one_line
 
 NARROW = 20  # the minimum width of a column in characters
 TOGETHER = 0.01  # s. Equal messages of one server to several peers within this time share a row.

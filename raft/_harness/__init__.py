@@ -1,1 +1,1 @@
-"""The parts of the harness behind raft/config.py. A student need not read them."""
+"""Helpers of raft/config.py, which check the types that Go's compiler would, and word the facts of a failure."""

@@ -4,8 +4,8 @@ import functools
 from typing import Any
 
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.instance import Instance, OpenCalls, is_method
-from labrpc.harness.observer import TrialObserver
+from labrpc.harness.instance import Instance, is_method
+from labrpc.harness.trial import BaseTrial
 from raft._harness.received_values import whole_number
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
@@ -14,12 +14,11 @@ __tracebackhide__ = True  # a failure points at the line of the lab test, not in
 class ObservedRaft:
     """A solution's Raft that reports the answers of GetState and Start to the observer.
 
-    Each call of a method is noted in `open_calls`, because it must return soon in any thread. All other attributes are
-    read and set on the solution's object.
+    Each call of a method must return soon, in any thread. Other attributes are read and set on the solution's object.
     """
 
-    def __init__(self, instance: Instance, open_calls: OpenCalls, observer: TrialObserver) -> None:
-        vars(self).update(_instance=instance, _open_calls=open_calls, _observer=observer, _accepted=(0, 0))
+    def __init__(self, instance: Instance, trial: BaseTrial) -> None:
+        vars(self).update(_instance=instance, _call=trial.call_solution, _observer=trial.observer, _accepted=(0, 0))
 
     def __getattr__(self, name: str) -> Any:
         value = getattr(self._instance.made, name)
@@ -29,7 +28,7 @@ class ObservedRaft:
             return not (self._instance.is_killed and name in ("Snapshot", "CondInstallSnapshot"))
 
         def call(*args: Any, **kwargs: Any) -> Any:
-            return self._open_calls.run(name, functools.partial(value, *args, **kwargs), is_awaited)
+            return self._call(name, functools.partial(value, *args, **kwargs), is_awaited)
 
         return call if is_method(value) else value
 
@@ -39,7 +38,7 @@ class ObservedRaft:
     def GetState(self) -> Any:
         server, incarnation = self._instance.number, self._instance.incarnation
         self._observer.asked(server, incarnation)
-        state = self._open_calls.run("GetState", self._instance.made.GetState)
+        state = self._call("GetState", self._instance.made.GetState)
         if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is not int:
             state = _plain_number(state[0]), state[1]
         self._observer.said(server, incarnation, state)
@@ -47,7 +46,7 @@ class ObservedRaft:
 
     def Start(self, command: Any) -> Any:
         server, incarnation = self._instance.number, self._instance.incarnation
-        answer = self._open_calls.run("Start", functools.partial(self._instance.made.Start, command))
+        answer = self._call("Start", functools.partial(self._instance.made.Start, command))
         answer = _with_plain_numbers(answer)
         self._observer.took(server, incarnation, command, answer)
         if not (isinstance(answer, (tuple, list)) and len(answer) == 3):

@@ -44,6 +44,19 @@ def _describe_call(kind: Kind, args: tuple[Any, ...]) -> str:
     return f"{kind}({', '.join(map(short_repr, args))})"
 
 
+def describe_configs(*configs: Config) -> list[str]:
+    """Describe configurations briefly. A group has its servers' names only if the configurations differ in them."""
+
+    def describe_group(gid: int, names: list[str]) -> str:
+        return f"{gid}: {names}" if any(other.Groups.get(gid, names) != names for other in configs) else str(gid)
+
+    descriptions = []
+    for config in configs:
+        groups = " ".join(describe_group(gid, names) for gid, names in sorted(config.Groups.items()))
+        descriptions.append(f"Config(Num={config.Num}, Shards=[{' '.join(map(str, config.Shards))}], gids=[{groups}])")
+    return descriptions
+
+
 class ControllerClient(ClerkUser[ControllerOperation]):
     """A controller's clerk whose operations are timed, and added to `history`."""
 
@@ -67,7 +80,7 @@ class ControllerClient(ClerkUser[ControllerOperation]):
         assert config is not None
         return config
 
-    # The operations of the scenarios that all services share (kvraft._harness.scenarios.steering)
+    # The operations of the scenarios that all services share
 
     def write(self, key: str, text: str) -> None:
         """Let a new group join, whose server is named by the text."""

@@ -1,9 +1,9 @@
 """The ends with which a server or a clerk reaches other groups."""
 
 from collections.abc import Callable, Mapping
+from typing import NoReturn
 
 import labrpc
-from labrpc.harness.stacks.leaks import end_current_thread
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -25,15 +25,18 @@ class NamedEnds:
 
 
 class MortalEnd(labrpc.ClientEnd):
-    """An end that ends the calling thread when its owner has gone.
+    """An end that ends the calling thread, with `end_thread`, when its owner has gone.
 
     A clerk retries until it has an answer, and Kill does not reach a thread that waits in a clerk.
     """
 
-    def __init__(self, end: labrpc.ClientEnd, has_owner_gone: Callable[[], bool]) -> None:
+    def __init__(
+        self, end: labrpc.ClientEnd, has_owner_gone: Callable[[], bool], end_thread: Callable[[], NoReturn]
+    ) -> None:
         self.endname = end.endname
         self.end = end
         self._has_owner_gone = has_owner_gone
+        self._end_thread = end_thread
 
     def __repr__(self) -> str:
         return repr(self.end)
@@ -41,5 +44,5 @@ class MortalEnd(labrpc.ClientEnd):
     def carry(self, request: labrpc.Request) -> bytes | None:
         answer = None if self._has_owner_gone() else self.end.carry(request)
         if self._has_owner_gone():
-            end_current_thread()
+            self._end_thread()
         return answer

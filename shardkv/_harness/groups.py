@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from kvraft._harness.service_group import ServiceGroup
-from labrpc.harness.cluster import Cluster
+from labrpc.harness.config import Cluster
 from labrpc.harness.instance import Instance
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here

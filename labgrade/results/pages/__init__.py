@@ -37,8 +37,9 @@ from labgrade.results.texts import (
     score_notices,
     sum_rows,
 )
-from labrpc.harness.wording import counted, cut
+from labrpc.harness.wording import counted
 from labrun.record import without_numbers
+from labwatch.wording import cut
 
 MAX_LOG = 30_000  # characters of a log that a page has
 MAX_COMPARED = 200  # characters of a message that decide its kind of failure

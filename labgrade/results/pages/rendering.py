@@ -9,8 +9,9 @@ from urllib.parse import quote
 from labgrade.results.agenda import MessageToStudent
 from labgrade.results.grades import TestGrade, could_not_be_graded, hunt_summary
 from labgrade.results.texts import first_failure
-from labrpc.harness.wording import counted, shown_seeds
+from labrpc.harness.wording import counted
 from labwatch import picture
+from labwatch.wording import shown_seeds
 
 if TYPE_CHECKING:
     from jinja2 import Environment

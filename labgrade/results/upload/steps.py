@@ -9,7 +9,8 @@ from labgrade.results.class_results import ClassResults
 from labgrade.results.upload.contents import NextUpload, outdated_students, unconfirmed_uploads
 from labgrade.store.grades_folder import FEEDBACK, FEEDBACK_ZIP, SCORES, UPLOADS
 from labgrade.store.uploads import Upload
-from labrpc.harness.wording import counted, listed, shown_path
+from labrpc.harness.wording import counted
+from labwatch.wording import listed, shown_path
 
 
 class UploadSteps:

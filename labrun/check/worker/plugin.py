@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from labrpc.harness.wording import shown
 from labrun.check.result_store import SavedScenario
 from labrun.check.worker.exchange import (
     CURRENT,
@@ -33,6 +32,7 @@ from labrun.session.items.claims import claims_of
 from labrun.session.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.session.items.outcomes import substitute_record
 from labrun.session.terminal.terminal_details import details_of
+from labwatch.wording import shown
 
 EXPECTS_FAILURE = "is marked with xfail, so it cannot give a verdict"
 

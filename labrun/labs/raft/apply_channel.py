@@ -5,10 +5,10 @@ import functools
 from dataclasses import dataclass
 from typing import Any
 
-from labrpc.harness.stacks.source_files import name_of
 from labwatch.findings.examined_model import CallResult
 from labwatch.source import Line, Source
 from labwatch.source.data_flow import argument_for, names_of_object, parameters_of
+from labwatch.stacks.source_files import name_of
 from labwatch.state.recorder import Recorder
 from labwatch.state.recording import Origin, Owner, Recording
 from labwatch.state.values import Object, Value, value_text

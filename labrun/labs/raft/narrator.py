@@ -8,7 +8,6 @@ from typing import Any
 
 import msgspec
 
-from labrpc.harness.wording import shown
 from labrun.labs.raft.model.cluster import RaftCall
 from labrun.labs.raft.model.history import History
 from labrun.labs.raft.model.message_text import describe_log_end, describe_reply, describe_request, field_of_entry
@@ -18,6 +17,7 @@ from labwatch import journal as j
 from labwatch.state.recording import Change
 from labwatch.trial_model import handlers_of
 from labwatch.views.narrator import Arrow, EntryFate, LogLayout, Narrator, method_name, microseconds
+from labwatch.wording import shown
 
 MAX_COMMAND = 20  # characters
 MAX_TERM = 2**53  # a browser cannot represent larger numbers

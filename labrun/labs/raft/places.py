@@ -12,7 +12,6 @@ import ast
 import re
 from collections.abc import Container, Iterator
 
-from labrpc.harness.stacks.source_files import name_of
 from labrun.labs.raft.apply_channel import lines_that_use_channel
 from labrun.labs.raft.model.history import HANDLERS, History
 from labrun.labs.raft.model.message_fields import kind_of
@@ -21,6 +20,7 @@ from labwatch.source import Line, Source
 from labwatch.source.call_graph import CallGraph
 from labwatch.source.code_patterns import executed_calls
 from labwatch.source.lines import distinct
+from labwatch.stacks.source_files import name_of
 
 METHOD = re.compile(r"\w+\.\w+")  # as Call expects it
 RESTORING = {"ReadRaftState", "ReadState", "NewDecoder", "Decode", "loads"}

@@ -15,7 +15,7 @@ from labwatch import journal as j
 from labwatch.findings.evidence import Evidence
 
 
-class ServiceTrial(Protocol):
+class ModelOfService(Protocol):
     """The model of a trial of any service."""
 
     evidence: Evidence
@@ -24,7 +24,7 @@ class ServiceTrial(Protocol):
     def wrong_result(self) -> WrongResult | None: ...
 
 
-def describe_operations(services: Sequence[ServiceIndex], trial: ServiceTrial) -> dict[str, Any]:
+def describe_operations(services: Sequence[ServiceIndex], trial: ModelOfService) -> dict[str, Any]:
     """Return the fields "operations" and "suspects". `services` has the index of each group."""
     harness = trial.evidence.harness
     of_clerks = (call.operation for call in harness.clerk_calls if call.echo_of is None)
@@ -72,7 +72,7 @@ def _in_words(operation: AnyOperation) -> dict[str, Any]:
     return {"kind": operation.as_call, "key": None, "value": value}
 
 
-def _suspects(service: ServiceIndex, trial: ServiceTrial) -> list[AnyOperation]:
+def _suspects(service: ServiceIndex, trial: ModelOfService) -> list[AnyOperation]:
     """Return the operation that hangs or that a minority has served, or a wrong read and its conflicting write."""
     evidence = trial.evidence
     if evidence.is_hang:

@@ -27,24 +27,24 @@ from typing import TYPE_CHECKING, Any, cast
 
 import labgob
 from labrpc import Request
-from labrpc.harness.command_summary import MAX_SHOWN
-from labrpc.harness.declared_fields import as_declared
-from labrpc.harness.stacks.source_files import name_of
 from labrun.labs.raft.apply_channel import explain_message, lines_that_use_channel, receipts_in
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.service.places import ServicePlaces
 from labwatch import journal as j
+from labwatch.command_summary import MAX_SHOWN
+from labwatch.declared_fields import as_declared
 from labwatch.findings.examined_model import CallResult, PassedArgument
 from labwatch.source import Source
 from labwatch.source.data_flow import calls_to
 from labwatch.source.lines import Line
+from labwatch.stacks.source_files import name_of
 from labwatch.state.recording import Change, Part
 from labwatch.state.values import Key
 from labwatch.trial_model import Call
 
 if TYPE_CHECKING:
-    from kvraft._harness.clerk_calls import ClerkCall
-    from kvraft.config import Trial
+    from labrun.labs.service.harness.clerk_calls import ClerkCall
+    from labrun.labs.service.harness.trial import ServiceTrial
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
 MIN_SIMILARITY = 0.5  # the share of a request's fields that its command must have
@@ -83,7 +83,7 @@ class ServiceIndex:
 
     def __init__(self, trial: RaftModel, source: Source, start: str) -> None:
         self.trial = trial
-        self.harness: Trial = trial.evidence.harness
+        self.harness: ServiceTrial = trial.evidence.harness
         self.source = source
         self.places = ServicePlaces(source, start)
 

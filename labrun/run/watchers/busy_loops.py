@@ -21,10 +21,10 @@ from dataclasses import dataclass, field
 from types import FrameType
 from typing import TYPE_CHECKING, NamedTuple, Self
 
-from labrpc.harness.stacks.frames import copy_frames
-from labrpc.harness.stacks.source_files import read_source
 from labrun.run.watchers.waiting import waits
 from labsim.scheduler.spin_watchdog import in_debugger
+from labwatch.stacks.frames import copy_frames
+from labwatch.stacks.source_files import read_source
 
 if TYPE_CHECKING:
     from labwatch.source import Source

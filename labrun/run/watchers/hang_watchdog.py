@@ -6,7 +6,7 @@ in a handler that the call asks again and again, that failure is the verdict.
 
 This module watches trials on real threads. In virtual time the simulated world does it
 (labsim.scheduler.hang_detector), with isolated servers the judge (labrun.run.isolated), and for Kill the harness
-(labrpc.harness.cluster).
+(labrpc.harness.config).
 
 The harness notes the calls that must return (labrpc.harness.instance). The watchdog counts its looks at them, one a
 second, instead of reading a clock. On a busy machine it looks less often, so a correct solution does not fail there. It
@@ -23,17 +23,17 @@ from functools import lru_cache
 from pathlib import Path
 from types import FrameType
 
-from labrpc.harness.cluster import describe_timeout
+from labrpc.harness.config import TIMED_OUT
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.instance import OpenCall, open_call_at
-from labrpc.harness.stacks.frames import copy_frames
-from labrpc.harness.stacks.thread_report import describe_hang
-from labrpc.harness.stacks.threads import Stacks
-from labrpc.harness.trial import BaseTrial
+from labrun.harness.open_calls import OpenCall, open_call_at
+from labrun.harness.trial import SupervisedTrial
 from labrun.installation.code_origin import is_harness, is_library
 from labrun.run.watchers.interruption import make_interruptible
 from labrun.solution.solutions import Solutions
 from labsim.scheduler.spin_watchdog import in_debugger
+from labwatch.stacks.frames import copy_frames
+from labwatch.stacks.thread_report import describe_hang
+from labwatch.stacks.threads import Stacks
 
 __tracebackhide__ = True
 
@@ -58,7 +58,7 @@ def calls_into(solutions: Solutions, test: Path) -> Callable[[FrameType], bool]:
             if is_of_solution(caller.f_code.co_filename):
                 return False
             if call := open_call_at(caller):
-                return call.is_awaited()
+                return call.must_return()
             caller = caller.f_back
         return frame.f_back.f_code.co_filename == test_file
 
@@ -85,10 +85,10 @@ class Watchdog:
     def __init__(self, test: Path, references: Callable[[], Container[str]] = frozenset) -> None:
         self._test = str(test)
         self._references = references
-        self._trials: list[BaseTrial] = []
+        self._trials: list[SupervisedTrial] = []
         self._failure: LabFailure | None = None
 
-    def watch(self, trial: BaseTrial) -> None:
+    def watch(self, trial: SupervisedTrial) -> None:
         """Watch the calls of a trial that has not started its servers yet."""
         self._trials.append(trial)
 
@@ -105,7 +105,7 @@ class Watchdog:
                     self._fail(hanging[0], others)
                     runner.interrupt()
                 elif self._is_out_of_time() and not _is_debugging():
-                    self._fail_with(LabFailure(describe_timeout(self._trials[0].time_limit), kind="no progress"))
+                    self._fail_with(LabFailure(TIMED_OUT, kind="no progress"))
                     runner.interrupt()
 
         thread = threading.Thread(target=watch, name="lab watchdog", daemon=True)

@@ -14,9 +14,9 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any, Protocol
 
-from labrpc.harness.stacks.frames import copy_frames, traceback_of
-from labrpc.harness.stacks.leaks import end_threads
-from labrpc.harness.trial import BaseTrial
+from labrun.harness.trial import SupervisedTrial
+from labwatch.stacks.frames import copy_frames, traceback_of
+from labwatch.stacks.leaks import end_threads
 
 __tracebackhide__ = True
 
@@ -36,7 +36,7 @@ class Interruptible(Protocol):
         """Have the Check called soon. Any thread may call this."""
 
 
-def make_interruptible(check: Check, trials: Callable[[], list[BaseTrial]]) -> Interruptible:
+def make_interruptible(check: Check, trials: Callable[[], list[SupervisedTrial]]) -> Interruptible:
     """Choose the way to run a test on this system. `trials` returns the trials that the test has begun."""
     if hasattr(signal, "pthread_kill") and threading.current_thread() is threading.main_thread():
         return InMainThread(check)
@@ -66,7 +66,7 @@ class InMainThread:
 class InOwnThread:
     """Runs a test in a new thread. If an exception reaches the waiting caller, the caller ends the test."""
 
-    def __init__(self, check: Check, trials: Callable[[], list[BaseTrial]]) -> None:
+    def __init__(self, check: Check, trials: Callable[[], list[SupervisedTrial]]) -> None:
         self._check = check
         self._trials = trials
         self._is_interrupted = False

@@ -10,8 +10,8 @@ from collections.abc import Callable, Container
 from types import FrameType
 
 from labrpc import Request
-from labrpc.harness.stacks.threads import held_at, is_of_program
 from labwatch.source.lines import CallSite, Line
+from labwatch.stacks.threads import held_at, is_of_program
 
 
 class LockedCalls:

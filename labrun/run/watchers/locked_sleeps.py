@@ -9,10 +9,10 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from labrpc import IDLE_NAME
-from labrpc.harness.stacks.threads import held_at
 from labsim.scheduler.core import MAIN_THREAD
 from labsim.scheduler.simulated_thread import SimThread
 from labwatch.source import Source
+from labwatch.stacks.threads import held_at
 
 PAUSES = (".sleep", "Event.wait")  # the ends of qualified names. The starter code pauses with an Event
 

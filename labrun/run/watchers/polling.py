@@ -8,10 +8,10 @@ from collections import Counter
 from collections.abc import Callable
 from typing import NamedTuple
 
-from labrpc.harness.wording import shown
 from labsim.scheduler.core import SECOND
 from labsim.scheduler.wait_sampler import SHORT_WAIT, WakeUps
 from labwatch.source import Source
+from labwatch.wording import shown
 
 COST_OF_POLL = 0.25  # in other wake-ups, which also encode and deliver messages
 MIN_SPEEDUP = 2.0  # a longer sleep then saves at least half of the time

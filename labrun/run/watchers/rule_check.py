@@ -15,12 +15,12 @@ from types import ModuleType
 from typing import Any, NamedTuple, Protocol
 
 from labrpc import Request
-from labrpc.harness.wording import time_of
 from labrun.report.scoring import PaperRules
 from labrun.report.stored_finding import StoredFinding
 from labwatch import Journal
 from labwatch.findings.finding import HINT, Finding
 from labwatch.groups import Rules, RulesOfGroups
+from labwatch.wording import time_of
 
 __tracebackhide__ = True
 

@@ -7,9 +7,9 @@ from collections import defaultdict
 from collections.abc import Callable, Container, Mapping
 from types import FrameType
 
-from labrpc.harness.stacks.threads import Stacks, function_of
 from labsim.scheduler.wait_sampler import Blocked
 from labwatch.source import Line, Source
+from labwatch.stacks.threads import Stacks, function_of
 from labwatch.state.recording import Blockage, Owner, Recording, Wait
 from labwatch.state.visits import Visit
 

@@ -6,7 +6,7 @@ import inspect
 import itertools
 from types import BuiltinFunctionType, FrameType, MethodDescriptorType
 
-from labrpc.harness.stacks.source_files import read_source
+from labwatch.stacks.source_files import read_source
 
 _WAITING_MODULES = ("selectors", "threading")  # every wait of a Queue, a Future or an event loop ends in one of them
 _WAITING_FUNCTIONS = ("join", "select", "wait")  # there

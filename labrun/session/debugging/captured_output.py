@@ -8,11 +8,12 @@ import re
 from collections import defaultdict
 from collections.abc import Sequence
 
-from labrpc.harness.wording import counted, cut, shown
+from labrpc.harness.wording import counted
 from labrun.record import without_numbers
 from labrun.report.sections import Section
 from labwatch import Journal
 from labwatch.journal import Printed
+from labwatch.wording import cut, shown
 
 MAX_OUTPUT = 20_000  # characters in each section
 SHARE_BEFORE = 0.7  # of them, for the lines before the moment of the report

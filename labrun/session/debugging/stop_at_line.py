@@ -16,7 +16,6 @@ from pathlib import Path
 from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
-from labrpc.harness.stacks.threads import server_at
 from labrun.report.stored_finding import Excerpt
 from labrun.run.hiding import no_output
 from labrun.run.trial_recorder import parse_for_hooks
@@ -25,6 +24,7 @@ from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution import pinned_files
 from labsim.race.added_names import add_builtins
 from labsim.scheduler.thread_exit import untraced
+from labwatch.stacks.threads import server_at
 from labwatch.state.visits import Visit, Visits, add_visit_hooks, function_around, hook_name
 
 __tracebackhide__ = True

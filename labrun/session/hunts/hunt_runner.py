@@ -21,8 +21,7 @@ from pathlib import Path
 import pytest
 
 from labrpc.harness.failures import kind_of
-from labrpc.harness.stacks.threads import Place
-from labrpc.harness.wording import counted, shown
+from labrpc.harness.wording import counted
 from labrun.check.result_store import SavedScenario, digest
 from labrun.explain import explain
 from labrun.explain.differences import describe_difference, ending_of, first_difference
@@ -48,6 +47,8 @@ from labrun.session.items.identities import TRIAL
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.unexplained import keep_unexplained, plain_failure
 from labsim.scheduler.thread_exit import untraced
+from labwatch.stacks.threads import Place
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

@@ -12,7 +12,7 @@ from types import FrameType
 
 import pytest
 
-from labrpc.harness.wording import counted, shown
+from labrpc.harness.wording import counted
 from labrun.check.result_store import StoredResult, StoredSolution, store_of
 from labrun.guards.debugger_calls import debugger_replaced
 from labrun.hunt.amount import Amount
@@ -31,6 +31,7 @@ from labrun.session.items.judging import is_debugger_exit
 from labrun.session.terminal.terminal_details import NOT_RUN, Coverage
 from labrun.solution.locate import SolutionError
 from labsim import Unsupported
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

@@ -2,7 +2,6 @@
 
 import pytest
 
-from labrpc.harness.wording import shown
 from labrun.check.result_store import SavedScenario
 from labrun.explain import explain
 from labrun.hunt.execute import Outcome
@@ -19,6 +18,7 @@ from labrun.session.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.session.items import WORKER
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.trial_report import whole_message
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

@@ -8,8 +8,6 @@ Start a hidden run inside `no_output()`, and only after `keep_unexplained` has s
 
 from dataclasses import dataclass, replace
 
-from labrpc.harness.stacks.thread_report import describe_deadlock
-from labrpc.harness.wording import shown
 from labrun.explain import Explanation, explain
 from labrun.explain.reruns import rerun
 from labrun.explain.similar_failure import find_similar, symptom_of
@@ -33,6 +31,8 @@ from labrun.session.items.lab_item import LabItem
 from labrun.session.items.trial_report import whole_message
 from labrun.session.items.unexplained import plain_failure
 from labwatch.findings.finding import no_cause
+from labwatch.stacks.thread_report import describe_deadlock
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

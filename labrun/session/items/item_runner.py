@@ -7,8 +7,6 @@ from dataclasses import replace
 import pytest
 
 from labrpc.harness.failures import kind_of
-from labrpc.harness.stacks.thread_report import describe_deadlock
-from labrpc.harness.wording import shown
 from labrun.explain.sanitizing import stored
 from labrun.record import Record, cause_of, is_harm, message_of
 from labrun.report.stored_finding import NO_FAILURE, StoredFinding, first_wrong_step, likely_cause
@@ -25,6 +23,8 @@ from labrun.session.items.shared_folder import save_interrupted
 from labrun.session.items.trial_report import TrialReport
 from labrun.session.items.unexplained import plain_failure
 from labrun.session.terminal.terminal_details import Coverage, TerminalDetails
+from labwatch.stacks.thread_report import describe_deadlock
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

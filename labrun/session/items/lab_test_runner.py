@@ -18,7 +18,6 @@ from typing import Any
 import pytest
 
 from labrpc.harness.config import Config
-from labrpc.harness.wording import shown
 from labrun.explain.sanitizing import stored
 from labrun.explain.similar_failure import symptom_of
 from labrun.guards.output_limit import logs_limited
@@ -41,6 +40,7 @@ from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.judging import Judging
 from labrun.session.items.lab_item import LabItem
 from labrun.session.items.unexplained import plain_failure
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

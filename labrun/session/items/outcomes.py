@@ -17,7 +17,7 @@ PROCESS_ENDED = "the process ended while the test ran"
 
 def follow_outcome(report: pytest.TestReport) -> None:
     """Correct the record of a finished report. An expected failure has no record, like a skipped test."""
-    from labrpc.harness.wording import shown  # not above: every project loads this module
+    from labwatch.wording import shown  # not above: every project loads this module
 
     record: Record = report.lab
     if report.skipped:

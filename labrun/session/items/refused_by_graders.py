@@ -13,6 +13,7 @@ import pytest
 
 from labrun import HOME, LAB
 from labrun.guards.refused_calls import replaced
+from labrun.installation.lab_files import ATTACHED
 from labrun.run.hiding import no_output
 from labrun.run.isolated.server.local_classes import all_classes, describe_missing_class, find_class
 from labrun.run.simulated_world import STATELESS, load_solution
@@ -84,7 +85,12 @@ def _receiver_lacks(cls: type, result: TrialResult, me: int, servers: int) -> bo
     solutions = result.settings.solutions
     fresh = [*LAB, *solutions.folders]
     world = World(
-        "receiver", fresh=fresh, keep=result.settings.harness, stateless=STATELESS, sources=pinned_files.PINNED
+        "receiver",
+        fresh=fresh,
+        subpackages=ATTACHED,
+        keep=result.settings.harness,
+        stateless=STATELESS,
+        sources=pinned_files.PINNED,
     )
     of_others = {other for other in all_classes() if other.__qualname__ == cls.__qualname__}
     role = result.settings.lab.subject.entry_points[0].role
@@ -101,7 +107,7 @@ def _receiver_lacks(cls: type, result: TrialResult, me: int, servers: int) -> bo
             raise _Searched
 
         harness = world.import_module(result.settings.lab.harness)
-        harness.Trial.of(makers | {role: make_and_search}, "receiver", print, virtual=True).make_config(servers)
+        harness.Trial(makers | {role: make_and_search}, "receiver", print, virtual=True).make_config(servers)
 
     with (
         replaced(sys, "path", [str(HOME), *sys.path]),

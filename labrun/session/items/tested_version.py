@@ -42,8 +42,8 @@ def _pin(config: pytest.Config, solution: Solution) -> None:
 
 def note_for_edits() -> str | None:
     """Return a line for the end of a run during which the user has changed a solution."""
-    from labrpc.harness.stacks.source_files import short_name  # not above: every project loads this module
-    from labrpc.harness.wording import listed
+    from labwatch.stacks.source_files import short_name  # not above: every project loads this module
+    from labwatch.wording import listed
 
     names = [short_name(str(file), pinned_files.PINNED) for file in pinned_files.changed()]
     if not names:

@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from labrpc.harness.failures import STALLS
-from labrpc.harness.stacks.thread_report import list_blocked
-from labrpc.harness.wording import counted, joined, shown
+from labrpc.harness.wording import counted, joined
 from labrun.installation.lab_files import has_references
 from labrun.installation.version import digest_of
 from labrun.labs.tools import tools_of
@@ -33,7 +32,9 @@ from labrun.solution.shared_state import shared
 from labwatch import Journal
 from labwatch.findings.finding import Broken
 from labwatch.journal import Printed
+from labwatch.stacks.thread_report import list_blocked
 from labwatch.views.trial_log import shorten_log
+from labwatch.wording import shown
 
 if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
     from labwatch.views.narrator import Narrator

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from labrpc.harness.wording import joined, listed
+from labrpc.harness.wording import joined
 from labrun.installation.cores import usable_cores
 from labrun.installation.lab_files import HOME, TESTS, TOOLS, install_command
 from labrun.labs import PIECES
@@ -18,6 +18,7 @@ from labrun.session.command_line.settings import FIXTURE, USE_PRINTED_COMMAND, g
 from labrun.session.items.identities import Selection
 from labrun.session.terminal.selected_trials import list_seeds
 from labrun.solution.lab_of_tests import notes_on_file
+from labwatch.wording import listed
 
 MIN_SAVED_TIME = 10.0  # s from which the lab suggests more processes; starting them takes a second or two
 

@@ -71,7 +71,7 @@ class SelectedTrials:
 
 def list_seeds(seeds: Iterable[int]) -> str:
     """Such as "seed 5", "seeds 5, 7" or "seeds 5 to 90"."""
-    from labrpc.harness.wording import shown_seeds  # not above: every project loads this module
+    from labwatch.wording import shown_seeds  # not above: every project loads this module
 
     in_order = sorted(set(seeds))
     is_range = len(in_order) > 1 and in_order[-1] - in_order[0] == len(in_order) - 1

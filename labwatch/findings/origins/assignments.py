@@ -3,12 +3,12 @@
 import ast
 from typing import Any, NamedTuple
 
-from labrpc.harness.stacks.source_files import name_of
 from labwatch.findings.control_flow import flow_in_visit
 from labwatch.findings.state_index import StateIndex
 from labwatch.source import Line, Source
 from labwatch.source.data_flow import assigned_value, assignments_before
 from labwatch.source.outline import outline_around
+from labwatch.stacks.source_files import name_of
 from labwatch.state.recording import Origin, Owner
 from labwatch.state.visits import LOOPS, Visit
 

@@ -10,13 +10,13 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from labrpc.harness.stacks.source_files import head_of, name_of
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.locate import is_helper, size_of_function
 from labwatch.findings.origins.assignments import assignments_to
 from labwatch.source import Line, Source
 from labwatch.source.code import span_of, split_chain
 from labwatch.source.data_flow import argument_for, calls_to, nodes_at, operands_in, parameters_of
+from labwatch.stacks.source_files import head_of, name_of
 from labwatch.state.values import ABSENT, Object, Opaque, Value, values_at
 from labwatch.state.visits import Visit
 

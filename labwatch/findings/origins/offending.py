@@ -19,7 +19,6 @@ from dataclasses import replace
 from itertools import takewhile
 from typing import Any
 
-from labrpc.harness.stacks.source_files import name_of
 from labwatch.findings.examined_model import AnyModel, CallResult, PassedArgument
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import CONTEXT, LAST_SET, ORIGIN, Finding, Link
@@ -36,6 +35,7 @@ from labwatch.findings.state_index import StateIndex, is_constant, is_opaque
 from labwatch.findings.wording import code_at
 from labwatch.source import Line
 from labwatch.source.code import split_chain
+from labwatch.stacks.source_files import name_of
 from labwatch.state.recording import Change, Origin, Raise
 from labwatch.state.values import ABSENT, Key, Object, Value, parts_of, path_text
 

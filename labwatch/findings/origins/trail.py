@@ -9,7 +9,6 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, NamedTuple
 
-from labrpc.harness.stacks.source_files import name_of
 from labwatch import journal as j
 from labwatch.findings.fact import Fact
 from labwatch.findings.handlers import decisions_in_handler
@@ -20,6 +19,7 @@ from labwatch.messages import decoded, sent_fields
 from labwatch.source import Line, Source
 from labwatch.source.code import Variable, split_chain
 from labwatch.source.data_flow import argument_for, assignments_before, calls_to, fields_of_class, parameters_of
+from labwatch.stacks.source_files import name_of
 from labwatch.state.recording import Change, Origin, Owner
 from labwatch.state.values import ABSENT, Key, Object, Value, value_text, values_at
 from labwatch.trial_model import Call, request_fields

@@ -11,7 +11,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME
 from labrun.explain import Explanation, explain
 from labrun.explain.stored_form import store_causes
@@ -28,6 +27,7 @@ from labwatch.findings.detection import detect, link
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import ORIGIN, Detector, Finding
 from labwatch.findings.locate import main_finding
+from labwatch.stacks.frames import paused_garbage_collector
 from screens import assert_no_internal_error
 from support.fork_server import run_module
 

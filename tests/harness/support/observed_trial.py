@@ -55,7 +55,7 @@ def observe_trial(
 
     def make_config(*args: Any, **kwargs: Any) -> Any:
         make = world.load("solution", raft).Make
-        trial = world.import_module("raft.config").Trial.of(
+        trial = world.import_module("raft.config").Trial(
             {"raft": make}, f"{seed}:{test}", lambda line: None, None if unseen else journal, virtual=True
         )
         return trial.make_config(*args, **kwargs)

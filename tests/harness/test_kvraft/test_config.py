@@ -17,7 +17,7 @@ pytestmark = pytest.mark.quick
 
 
 def make_config(makers=None, **options):
-    return Trial.of(MAKERS | (makers or {}), "seed", print).make_config(3, **options)
+    return Trial(MAKERS | (makers or {}), "seed", print).make_config(3, **options)
 
 
 @pytest.fixture

@@ -7,16 +7,9 @@ from collections.abc import Sequence
 
 import pytest
 
-from kvraft._harness.history import (
-    SHORT_SEARCH,
-    Operation,
-    _Store,
-    describe,
-    find_contradiction,
-    first_contradiction,
-    judge,
-)
+from kvraft._harness.history import SHORT_SEARCH, Operation, _Store, find_contradiction, first_contradiction, judge
 from kvraft._harness.linearizability import STEPS_WITHOUT_PAUSE, check
+from labrun.labs.service.harness.history_picture import describe
 
 pytestmark = pytest.mark.quick
 

@@ -1,4 +1,4 @@
-"""Tests of kvraft._harness.observed_raft and labrpc.harness.command_summary: the Raft that a key/value server uses."""
+"""Tests of labrun.labs.service.harness.observed_raft and labwatch.command_summary: the Raft that a key/value server uses."""
 
 import queue
 import threading
@@ -9,8 +9,8 @@ import pytest
 
 import labgob
 from conftest import Lab
-from kvraft._harness.observed_raft import RaftMaker
-from labrpc.harness.command_summary import summarize
+from labrun.labs.service.harness.observed_raft import RaftMaker
+from labwatch.command_summary import summarize
 from labwatch.journal import as_json
 from raft.api import ApplyCh, ApplyMsg
 from raft.persister import Persister

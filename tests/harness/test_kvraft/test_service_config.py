@@ -11,7 +11,7 @@ pytestmark = pytest.mark.quick
 
 @pytest.fixture
 def cfg(request):
-    cfg = Trial.of(MAKERS, "seed", print).make_config(3, maxraftstate=getattr(request, "param", 10))
+    cfg = Trial(MAKERS, "seed", print).make_config(3, maxraftstate=getattr(request, "param", 10))
     yield cfg
     cfg.cleanup()
 

@@ -17,7 +17,7 @@ from tools.traps.finding import target_for
 
 pytestmark = pytest.mark.quick
 
-STAND_IN = HOME / "kvraft/_harness/scenarios/stand_in_raft.py"
+STAND_IN = HOME / "labrun/labs/service/harness/stand_in_raft.py"
 TARGET = target_for("3B", PLAIN_SERVICE)
 
 

@@ -38,7 +38,7 @@ def run_two_groups(first, second) -> tuple[Journal, RuleCheck]:
         def make(peers, me, persister, group=0):
             return makers[group](peers, me, persister, channel())
 
-        trial = world.import_module("labrpc.harness").Trial.of({"server": make}, "1", lambda line: None, journal)
+        trial = world.import_module("labrpc.harness").Trial({"server": make}, "1", lambda line: None, journal)
         with trial.make_config(3) as cfg:
             groups = [cfg, cfg.add_group(3, 1)]
             cfg.sleep(2)

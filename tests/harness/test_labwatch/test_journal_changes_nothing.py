@@ -19,14 +19,14 @@ import pytest
 
 from conftest import REPOSITORY
 from labgrade.base.paths import GALLERY
-from labrpc.harness.command_summary import summarize
-from labrpc.harness.stacks.threads import held_at
 from labrun.run.isolated.judge import run as isolated
 from labrun.run.trial_run import TrialRun, new_run
 from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution import locate as solution
 from labrun.solution.solutions import Solutions
 from labsim.scheduler import core as scheduler
+from labwatch.command_summary import summarize
+from labwatch.stacks.threads import held_at
 
 RAFT = """\
 import random, threading, time

@@ -14,7 +14,7 @@ from conftest import REPOSITORY
 from kvraft import config as service_config
 from kvraft import workload
 from labgrade.__main__ import main
-from labrpc.harness.cluster import KILL_PATIENCE
+from labrpc.harness.config import KILL_PATIENCE
 from labrun import TESTS
 from labrun.labs import PARTS
 from labrun.labs.kv import description as lab3

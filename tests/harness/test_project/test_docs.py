@@ -20,7 +20,7 @@ from labgrade.base.paths import GALLERY
 from labgrade.base.policy import Grading
 from labgrade.commands.gallery import bugs
 from labgrade.commands.options import make_parser
-from labrpc.harness.cluster import KILL_PATIENCE
+from labrpc.harness.config import KILL_PATIENCE
 from labrun import PACKAGES, TESTS
 from labrun.installation.lab_files import SOLUTIONS
 from labrun.report.scoring import POINTS

@@ -294,7 +294,7 @@ def test_handout_gets_the_conftest_of_the_repository() -> None:
 def test_two_modules_read_the_frames_of_other_threads() -> None:
     """Their docstrings say how to do it without crashing Python. labsim cannot import the harness's module."""
     readers = {module for module, file in FILES.items() if b"sys._current_frames(" in file.read_bytes()}
-    assert readers == {"labrpc.harness.stacks.frames", "labsim.scheduler.thread_dump"}
+    assert readers == {"labwatch.stacks.frames", "labsim.scheduler.thread_dump"}
 
 
 def test_helpers_of_tests_lie_in_support_and_not_in_test_modules() -> None:

@@ -16,9 +16,10 @@ from unittest.mock import Mock
 import pytest
 
 from conftest import REPOSITORY
-from labrpc.harness.cluster import KILL_PATIENCE, LEAK_LIMIT
-from labrpc.harness.stacks.leaks import LeakWarning
+from labrpc.harness.config import KILL_PATIENCE
 from labrpc.harness.trial import Figures
+from labrun.harness.cluster import LEAK_LIMIT
+from labwatch.stacks.leaks import LeakWarning
 from raft.api import ApplyMsg
 from raft.config import TIME_LIMIT, Config, LabFailure, Trial
 from support.scripted_servers import Ping, Raft, raises, save
@@ -358,8 +359,8 @@ class HoldsItsLock(Raft):
 def test_hanging_kill_fails_and_names_lock_holder(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: Callable[[Config], object]
 ) -> None:
-    monkeypatch.setattr("labrpc.harness.cluster.KILL_PATIENCE", 0.05)
-    monkeypatch.setattr("labrpc.harness.cluster.LEAK_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.config.KILL_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.config.LEAK_PATIENCE", 0.05)
     cfg = cluster.make(1, make=HoldsItsLock)
     raft = cluster.raft(0)
     with raises("Kill has not returned for 0.05 s: Kill of server 0: in HoldsItsLock.Kill, ") as error:
@@ -407,7 +408,7 @@ def test_leak_check_ends_although_new_threads_keep_starting(monkeypatch: pytest.
                 threading.Thread(target=self.go_on, daemon=True).start()
 
     stop = threading.Event()
-    monkeypatch.setattr("labrpc.harness.cluster.LEAK_LIMIT", 0.2)
+    monkeypatch.setattr("labrpc.harness.config.LEAK_LIMIT", 0.2)
     cluster = Cluster()
     cfg = cluster.make(1, make=Restless)
     with pytest.warns(LeakWarning, match="still runs after Kill, in .*go_on") as seen:
@@ -446,8 +447,8 @@ def test_traced_cleanup_returns_despite_stuck_threads(monkeypatch: pytest.Monkey
         called.append(raft.GetState())
         sys.settrace(None)
 
-    monkeypatch.setattr("labrpc.harness.cluster.KILL_PATIENCE", 0.05)
-    monkeypatch.setattr("labrpc.harness.cluster.LEAK_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.config.KILL_PATIENCE", 0.05)
+    monkeypatch.setattr("labrpc.harness.config.LEAK_PATIENCE", 0.05)
     called: list[tuple[int, bool]] = []
     cluster = Cluster()
     cfg = cluster.make(1, make=HoldsItsLock)

@@ -1,4 +1,4 @@
-"""Tests of raft._harness.scenarios.delays, on a network whose servers only note what reaches them."""
+"""Tests of labrun.labs.raft.harness.delays, on a network whose servers only note what reaches them."""
 
 import random
 import threading
@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
+from raft._harness.scenarios import delays
 
 import labrpc
 from labrpc.harness.observer import NoObserver
-from raft._harness.scenarios import delays
-from raft._harness.scenarios.delays import Delays
+from labrun.labs.raft.harness.delays import Delays
 
 pytestmark = pytest.mark.quick
 

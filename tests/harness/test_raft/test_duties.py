@@ -1,4 +1,4 @@
-"""The limits of the liveness checks in raft._harness.scenarios.duties, with scripted Rafts and a clock that counts seconds."""
+"""The limits of the liveness checks in labrun.labs.raft.harness.duties, with scripted Rafts and a clock that counts seconds."""
 
 import contextlib
 from types import SimpleNamespace
@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from raft._harness.scenarios.duties import Duties, favouring
+from labrun.labs.raft.harness.duties import Duties, favouring
 from raft.config import Trial
 from support.scripted_servers import Clock, Raft, raises
 
@@ -51,7 +51,7 @@ class Cluster:
 
 @pytest.fixture
 def cluster(monkeypatch):
-    monkeypatch.setattr("raft._harness.scenarios.duties.LOSS_TIME", 0)
+    monkeypatch.setattr("labrun.labs.raft.harness.duties.LOSS_TIME", 0)
     cluster = Cluster()
     yield cluster
     cluster.cfg.cleanup()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from raft._harness.scenarios.idle_traffic import MAX_RATE, PERIOD, IdleTraffic, describe_excess
+from labrun.labs.raft.harness.idle_traffic import MAX_RATE, PERIOD, IdleTraffic, describe_excess
 
 pytestmark = pytest.mark.quick
 

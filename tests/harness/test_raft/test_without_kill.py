@@ -1,4 +1,4 @@
-"""Tests of labrpc.harness.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
+"""Tests of labrun.harness.without_kill: the harness crashes a Raft that has no Kill, on real threads."""
 
 import contextlib
 import linecache
@@ -14,8 +14,8 @@ from typing import Any
 
 import pytest
 
-from labrpc.harness.stacks.frames import copy_frames
-from labrpc.harness.stacks.leaks import MAX_ROUNDS, SwallowedExitWarning, end_threads, wait_for_threads
+from labwatch.stacks.frames import copy_frames
+from labwatch.stacks.leaks import MAX_ROUNDS, SwallowedExitWarning, end_threads, wait_for_threads
 from raft.api import ApplyMsg
 from raft.config import Trial
 

@@ -17,7 +17,7 @@ BALANCED = Config(4, [1, 1, 1, 1, 2, 2, 2, 3, 3, 3], GROUPS)
 
 @pytest.fixture
 def cfg():
-    cfg = Trial.of(MAKERS, "seed", print).make_config(1)
+    cfg = Trial(MAKERS, "seed", print).make_config(1)
     yield cfg
     cfg.cleanup()
 

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
+from labrun.labs.shards.controller_harness.invariants import fewest_moves, violations
 from shardctrler._harness.client import ControllerOperation
-from shardctrler._harness.invariants import fewest_moves, violations
 from shardctrler.api import Config
 from shardctrler.common import JoinArgs, LeaveArgs, MoveArgs
 from shardctrler.server import changed

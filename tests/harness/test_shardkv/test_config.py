@@ -9,7 +9,7 @@ pytestmark = pytest.mark.quick
 
 
 def make_config(**options):
-    return Trial.of(MAKERS, "seed", print).make_config(2, **options)
+    return Trial(MAKERS, "seed", print).make_config(2, **options)
 
 
 @pytest.mark.parametrize("unreliable", [False, True])

@@ -15,24 +15,24 @@ import kvraft.config
 import shardctrler.config
 import shardkv.config
 from kvraft._harness.client import Client
-from kvraft._harness.scenarios.steering import ServiceSteering
-from kvraft._harness.scenarios.walk import Walk
 from labgrade.base.paths import DOCS
 from labrpc import Network
 from labrun import HOME
 from labrun.hunt.plan import hunts_of
 from labrun.labs import PARTS, lab_of_part
+from labrun.labs.raft.harness.crashes import Crashes
+from labrun.labs.raft.harness.delays import Delays
+from labrun.labs.raft.harness.duties import Duties
+from labrun.labs.raft.harness.random_commands import RandomCommands
+from labrun.labs.raft.harness.snapshot_arrival import SnapshotArrival
+from labrun.labs.raft.harness.steering import RaftSteering
+from labrun.labs.raft.harness.walk import RaftWalk
+from labrun.labs.service.harness.steering import ServiceSteering
+from labrun.labs.service.harness.walk import Walk
+from labrun.labs.shards.harness.moving_shard import HeldMessage, MovingShard
+from labrun.labs.shards.harness.steering import ShardSteering
+from labrun.labs.shards.harness.walk import ShardWalk
 from labrun.run.stalls import SimulatedStalls
-from raft._harness.scenarios.crashes import Crashes
-from raft._harness.scenarios.delays import Delays
-from raft._harness.scenarios.duties import Duties
-from raft._harness.scenarios.random_commands import RandomCommands
-from raft._harness.scenarios.snapshot_arrival import SnapshotArrival
-from raft._harness.scenarios.steering import RaftSteering
-from raft._harness.scenarios.walk import RaftWalk
-from shardkv._harness.scenarios.moving_shard import HeldMessage, MovingShard
-from shardkv._harness.scenarios.steering import ShardSteering
-from shardkv._harness.scenarios.walk import ShardWalk
 
 COMMAND = "python -m tests.harness.tools.scenarios_page"
 PAGE = DOCS / "scenarios.md"

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
-from labrpc.harness.wording import joined, short_repr, time_of
+from labrpc.harness.wording import joined, short_repr
 from labrun.labs.raft.apply_channel import puts_in
 from labrun.labs.raft.diagnoses.common import are_equal
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
@@ -20,6 +20,7 @@ from labwatch.findings.finding import WRONG_STEP, Finding, Subquestion, asking, 
 from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import concerns
 from labwatch.source import Line
+from labwatch.wording import time_of
 
 
 @diagnosis("different commands", WRONG_STEP)

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import counted, named_servers, time_of
+from labrpc.harness.wording import counted, named_servers
 from labrun.labs.raft.diagnoses.common import answered_at, never_accepting, unsent
 from labrun.labs.raft.diagnoses.last_phase import LAST_PHASE, LastPhase
 from labrun.labs.raft.diagnoses.stage_facts import StageFacts, recorded
@@ -15,6 +15,7 @@ from labwatch.findings.handlers import changes_in_handler
 from labwatch.findings.state_index import concerns
 from labwatch.state.recording import Owner
 from labwatch.trial_model import quote_request
+from labwatch.wording import time_of
 
 HEARTBEAT_INTERVAL = 0.15  # s. The lab allows about ten heartbeats a second
 

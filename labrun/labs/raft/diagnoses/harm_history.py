@@ -13,12 +13,13 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from labrpc.harness.wording import joined, named_servers, short_repr, time_of
+from labrpc.harness.wording import joined, named_servers, short_repr
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.invariants.instances import Log
 from labwatch import journal as j
 from labwatch.findings.examined_model import HarmHistory
 from labwatch.state.values import value_text
+from labwatch.wording import time_of
 
 FIRST_ROWS, LAST_ROWS = 3, 6  # of a longer history
 WIDTH, MIN_WORDS = 80, 30  # characters of a row, and at least of its words

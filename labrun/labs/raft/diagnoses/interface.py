@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from labrpc.harness.wording import counted, time_of
+from labrpc.harness.wording import counted
 from labrun.labs.raft.diagnoses.common import answered_at, where
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.model.history import HANDLERS
@@ -12,6 +12,7 @@ from labrun.labs.raft.model.message_text import field_of_entry
 from labwatch.findings.finding import DEFECT, HINT, PITFALL, STAGE, SYMPTOM, WRONG_STEP, Finding, detects, diagnosis
 from labwatch.findings.sources import request_built
 from labwatch.source import code_patterns
+from labwatch.wording import time_of
 
 
 @diagnosis("empty handler", PITFALL)

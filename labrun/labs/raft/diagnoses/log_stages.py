@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import counted, joined, named_servers, time_of
+from labrpc.harness.wording import counted, joined, named_servers
 from labrun.labs.raft.diagnoses.common import MAX_START_TIME, never_accepting, unsent, with_hidden_errors
 from labrun.labs.raft.diagnoses.last_phase import LastPhase
 from labrun.labs.raft.diagnoses.stage_facts import StageFacts, recorded
@@ -15,6 +15,7 @@ from labwatch.findings.finding import STAGE, Finding, Link, Subquestion, asking,
 from labwatch.findings.sources import request_built
 from labwatch.state.recording import Owner
 from labwatch.trial_model import quote_request
+from labwatch.wording import time_of
 
 MANY_REFUSALS = 10  # with different indices, which show that a leader goes back in small steps
 

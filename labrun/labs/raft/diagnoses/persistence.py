@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.diagnoses.common import MAX_START_TIME
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labwatch import journal as j
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, detects, diagnosis
 from labwatch.source import Line
+from labwatch.wording import time_of
 
 
 @diagnosis("nothing saved", DEFECT, explains=(WRONG_STEP, SYMPTOM))

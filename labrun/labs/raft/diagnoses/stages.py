@@ -9,13 +9,13 @@ A stage needs only the journal, so it also explains code that is not written yet
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.diagnoses import election_stages, log_stages, traffic
 from labrun.labs.raft.diagnoses.last_phase import LastPhase
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.diagnoses.stage_facts import StageFacts, recorded
 from labwatch.detectors.waits import has_stalled
 from labwatch.findings.finding import FLOOD, HINT, STAGE, SYMPTOM, Finding, detects, first_missing
+from labwatch.wording import time_of
 
 UNWRITTEN = [election_stages.tells_its_state, election_stages.ever_sends_heartbeats]
 """The stages that have not happened once in the whole trial. They explain a wrong result, too."""

@@ -3,8 +3,7 @@
 import bisect
 from collections.abc import Iterator
 
-from labrpc.harness.stacks.source_files import name_of
-from labrpc.harness.wording import joined, time_of
+from labrpc.harness.wording import joined
 from labrun.labs.raft.diagnoses.common import by_link
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.model.cluster import REACTION_TIME, RaftCall
@@ -14,6 +13,8 @@ from labwatch.detectors.premises import has_pool, has_waited_for_lock
 from labwatch.detectors.waits import LONG, has_stalled, lasts, wait_fact
 from labwatch.findings.finding import PITFALL, STAGE, SYMPTOM, Finding, Link, detects, diagnosis
 from labwatch.source import Line, code_patterns
+from labwatch.stacks.source_files import name_of
+from labwatch.wording import time_of
 
 FEW_HEARTBEATS = 3  # to one follower in a whole term
 STORM = 4  # elections of one server

@@ -6,13 +6,14 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from labrpc.harness.wording import named_servers, time_of
+from labrpc.harness.wording import named_servers
 from labrun.labs.raft.diagnoses.common import ELECTION_TIMEOUT, by_link
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.model.cluster import RaftCall
 from labrun.labs.raft.model.history import HANDLERS
 from labwatch.findings.finding import DEFECT, FLOOD, STAGE, Finding, Link, detects
 from labwatch.source import Line
+from labwatch.wording import time_of
 
 IDLE_TIME = 1.0  # s in which the test counts the RPCs of an idle cluster
 SHORT_GAP = 0.03  # s. The lab allows about ten heartbeats a second.

@@ -1,4 +1,4 @@
-"""Draw the lines of a walk over a cluster of Rafts (raft._harness.scenarios.walk).
+"""Draw the lines of a walk over a cluster of Rafts (labrun.labs.raft.harness.walk).
 
 A walk is a sequence of *moves*, each of a few lines. It omits some kinds of moves and has more of others, so that these
 meet again and again (swarm testing). Most faults leave the servers connected, and hit only one direction or one kind of

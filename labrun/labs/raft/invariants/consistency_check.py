@@ -2,13 +2,13 @@
 
 from collections.abc import Iterator
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Exchange, Log, RaftInstance
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import RaftCall
 from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import decision_to_accept
 from labwatch.findings.track import by_key
+from labwatch.wording import time_of
 
 
 def success_needs_the_entry(server: RaftInstance) -> Iterator[Finding]:

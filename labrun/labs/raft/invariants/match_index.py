@@ -3,7 +3,6 @@
 import math
 from collections.abc import Iterator
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import RaftInstance
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import RaftCall
@@ -12,6 +11,7 @@ from labwatch.findings.finding import Finding
 from labwatch.findings.track import Edit, by_key
 from labwatch.state.recording import Change
 from labwatch.state.values import Value
+from labwatch.wording import time_of
 
 
 def match_is_acknowledged(server: RaftInstance) -> Iterator[Finding]:

@@ -4,13 +4,13 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants import refutation
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstance, commands_differ
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labwatch.findings.finding import Finding
 from labwatch.findings.handlers import answer_to_harness
 from labwatch.state.recording import Change
+from labwatch.wording import time_of
 
 
 class Creation(NamedTuple):

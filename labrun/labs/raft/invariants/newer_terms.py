@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Exchange, RaftInstance
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import REACTION_TIME, RaftCall
@@ -14,6 +13,7 @@ from labwatch.findings.handlers import decisions_in_handler
 from labwatch.findings.sources import request_built
 from labwatch.findings.state_index import Transition
 from labwatch.state.recording import Branch, Change
+from labwatch.wording import time_of
 
 LEADS_ON = "leads on in a newer term"
 

@@ -6,9 +6,9 @@ function here tests one statement without that reading. It returns the fact that
 
 from bisect import bisect_left
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, RaftInstance
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 
 def of_term_and_role(server: RaftInstance, event: j.Event) -> str:

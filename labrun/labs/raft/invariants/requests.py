@@ -8,7 +8,6 @@ import ast
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import Log, RaftInstance, commands_differ
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import RaftCall
@@ -18,6 +17,7 @@ from labwatch.findings.handlers import decision_to_accept
 from labwatch.findings.sources import request_built
 from labwatch.source import Line
 from labwatch.state.recording import Change
+from labwatch.wording import time_of
 
 TOGETHER = "does it read all fields of a request, and its role, in one critical section?"
 

@@ -4,7 +4,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstance, commands_differ
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.variables import Name
@@ -18,6 +17,7 @@ from labwatch.source import Line
 from labwatch.source.code import Variable
 from labwatch.state.recording import Branch, Change, Origin
 from labwatch.state.values import ABSENT, value_text
+from labwatch.wording import time_of
 
 KINDS = {"term": "term not restored", "vote": "vote not restored", "log": "log not restored"}
 

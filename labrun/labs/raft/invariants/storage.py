@@ -6,7 +6,6 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, Log, RaftInstance
 from labrun.labs.raft.invariants.match_index import highest_acknowledged
 from labrun.labs.raft.invariants.wrong_step import wrong_step
@@ -16,6 +15,7 @@ from labwatch.findings.finding import Certainty, Finding
 from labwatch.findings.state_index import MAX_TRANSITION_TIME
 from labwatch.findings.track import Track
 from labwatch.state.recording import Change
+from labwatch.wording import time_of
 
 
 class UseOfVote(NamedTuple):

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.invariants.instances import SETTLING_TIME, RaftInstance, Roles
 from labrun.labs.raft.invariants.wrong_step import wrong_step
 from labrun.labs.raft.model.cluster import RaftCall
@@ -13,6 +12,7 @@ from labwatch.findings.handlers import decisions_in_handler
 from labwatch.findings.state_index import MAX_TRANSITION_TIME, Transition
 from labwatch.state.recording import Branch, Change
 from labwatch.state.values import PRESENT
+from labwatch.wording import time_of
 
 
 class Vote(NamedTuple):

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.wording import shown
+from labwatch.wording import shown
 
 
 class Unelected(LabFailure):

@@ -10,12 +10,12 @@ import functools
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 
-from labrpc.harness.wording import shown
 from labrun.labs.raft.isolated.election_check import ElectionCheck
 from labrun.labs.raft.isolated.maker import PutMessage
 from labrun.run.isolated.judge.judge import Judge
 from labrun.run.isolated.judge.server_proxy import RemoteObject, ServerProxy, Shared
 from labrun.run.isolated.protocol import frames as wire
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

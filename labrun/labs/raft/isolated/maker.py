@@ -5,9 +5,9 @@ from typing import Annotated, Any
 
 import msgspec
 
-from labrpc.harness.wording import shown
 from labrun.run.isolated.protocol import frames as wire
 from labrun.run.isolated.server.maker import Maker
+from labwatch.wording import shown
 from raft._harness.received_values import read_message
 from raft.api import ApplyMsg
 

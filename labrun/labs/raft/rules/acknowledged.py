@@ -8,12 +8,12 @@ snapshot. The loss is suspected earlier, if the saved state shrinks while a foll
 from collections import defaultdict
 from dataclasses import dataclass, field
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.logs import Logs
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 RULE = "loses acknowledged entries"
 MAX_REFUSALS = 3  # of acknowledged entries, within more than REACTION_TIME

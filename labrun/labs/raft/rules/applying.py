@@ -4,12 +4,12 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass, field
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.logs import Logs
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 MAX_APPLY_TIME = 1.0  # s in which a follower puts something on applyCh if it has a snapshot to put there
 LOWER_COMMIT = "can a request lower commitIndex or lastApplied?"

@@ -8,7 +8,6 @@ import math
 from collections import defaultdict
 from dataclasses import dataclass
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import ClusterModel, Leader, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.applying import Applying
@@ -16,6 +15,7 @@ from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.logs import Logs
 from labrun.labs.raft.rules.newer_terms import MAX_REPLY_TIME, MAX_ROUND
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 MAX_HEARTBEATS = 5  # in a row, which a follower answers while it is behind
 MAX_IDLE_TIME = 1.0  # s from the first of them to the last; twice as much on real threads

@@ -2,12 +2,13 @@
 
 from collections import defaultdict
 
-from labrpc.harness.wording import named_servers, time_of
+from labrpc.harness.wording import named_servers
 from labrun.labs.raft.model.cluster import ClusterModel, Leader, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.logs import Logs
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 COMMIT_RULES = "commitment and saved entries"  # only a commit shows that a success is an acknowledgement
 ADVICE = "send the index of the last committed entry"

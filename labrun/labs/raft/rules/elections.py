@@ -3,12 +3,12 @@
 from collections import Counter, defaultdict
 from typing import NamedTuple
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 
 class _Withdrawal(NamedTuple):

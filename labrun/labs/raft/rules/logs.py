@@ -6,11 +6,12 @@ from typing import Any
 
 import msgspec
 
-from labrpc.harness.wording import short_repr, time_of
+from labrpc.harness.wording import short_repr
 from labrun.labs.raft.model.cluster import ClusterModel, Leader, SentEntry
 from labrun.labs.raft.model.message_fields import Fields, RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 LOG_RULES = "logs, commitment and saved entries"
 OTHER_INDICES = (

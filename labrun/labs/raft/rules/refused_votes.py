@@ -10,12 +10,12 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.random_timeouts import Timeouts
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 MIN_TIMEOUTS = 20  # that the servers have shown, so that the longest one is near the end of their range
 MIN_REFUSALS_IN_TERM = 5

@@ -3,11 +3,11 @@
 import math
 from collections import defaultdict
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import ClusterModel, Leader
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.logs import Logs
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 
 class Storage:

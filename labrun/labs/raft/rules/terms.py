@@ -2,13 +2,13 @@
 
 from collections import defaultdict
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import REACTION_TIME, ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labrun.labs.raft.rules.newer_terms import MAX_REPLY_TIME, NewerTerm, NewerTerms
 from labwatch import journal as j
 from labwatch.findings.finding import STRICT
+from labwatch.wording import time_of
 
 
 class Terms:

@@ -8,7 +8,6 @@ threads, a delay can look like some of these mistakes, which are then only suspe
 from collections import defaultdict
 from dataclasses import dataclass, field
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import ClusterModel, RaftCall
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
@@ -16,6 +15,7 @@ from labrun.labs.raft.rules.newer_terms import MAX_REPLY_TIME
 from labrun.labs.raft.rules.random_timeouts import Timeouts, check_timeouts
 from labrun.labs.raft.rules.refused_votes import RefusedVotes
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 MIN_TIMEOUT = 0.14  # s; no election timeout is shorter
 MAX_DECISION_TIME = 0.03  # s from a timeout to its election, in which a vote may still be granted

@@ -3,11 +3,11 @@
 from collections import defaultdict, deque
 from typing import Any
 
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.model.cluster import REACTION_TIME, Leader
 from labrun.labs.raft.model.message_fields import RaftMessage
 from labrun.labs.raft.rules.findings import Findings
 from labwatch import journal as j
+from labwatch.wording import time_of
 
 MAX_HEARTBEATS = 14  # to one peer in a second. The lab allows about ten.
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
+from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.requirements import (
     APPLIES_ONCE,
     CHECKS_THE_LOG,
@@ -11,7 +12,6 @@ from labrun.labs.raft.requirements import (
     SNAPSHOT_HAS_ITS_TERM,
     UP_TO_DATE_LOG,
 )
-from raft.config import Config
 
 DISCARDING = Subject("2D", "discarding entries")
 INSTALLING = Subject("2D", "installing snapshots")

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import Any
 
-from labrpc.harness.command_summary import describe_command
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.service.service_model import ServiceIndex
+from labwatch.command_summary import describe_command
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import DEFECT, SYMPTOM, WRONG_STEP, Finding, Link, detects
 from labwatch.findings.state_index import StateIndex, concerns

@@ -13,7 +13,7 @@ from labwatch.state.recording import Branch, Origin, Owner
 from labwatch.trial_model import Call
 
 if TYPE_CHECKING:
-    from kvraft._harness.clerk_calls import ClerkCall
+    from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 JUST_AFTER_START = 0.0002  # s in which a handler looks at the result of Start
 

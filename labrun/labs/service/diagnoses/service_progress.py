@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import counted, time_of
+from labrpc.harness.wording import counted
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.service.service_model import ServiceIndex
 from labwatch.findings.fact import Fact
@@ -14,6 +14,7 @@ from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.findings.obstacles import why_not_reached
 from labwatch.state.recording import Owner
 from labwatch.state.values import Object, parts_of, values_at
+from labwatch.wording import time_of
 
 SLOW_STEP = 0.015  # s; almost half of the time that the speed test allows for an operation
 

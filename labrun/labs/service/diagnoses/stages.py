@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
-from labrpc.harness.wording import counted, describe_fields, named_servers, time_of
+from labrpc.harness.wording import counted, named_servers
 from labrun.labs.raft.diagnoses import stages as raft
 from labrun.labs.raft.diagnoses.last_phase import LastPhase
 from labrun.labs.raft.diagnoses.log_stages import applies
@@ -24,9 +24,10 @@ from labwatch.findings.finding import STAGE, Finding, about_operation, detects, 
 from labwatch.source import Line
 from labwatch.source.code_patterns import misread_timeout
 from labwatch.source.lines import distinct
+from labwatch.wording import describe_fields, time_of
 
 if TYPE_CHECKING:
-    from kvraft._harness.clerk_calls import ClerkCall
+    from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 LONG = 3.0  # s that an operation does not need while all servers are connected
 NOT_LEADER = re.compile(r"(wrong|not).?leader", re.IGNORECASE)

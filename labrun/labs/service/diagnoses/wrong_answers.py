@@ -8,23 +8,23 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
-from kvraft._harness.clerk_calls import MAX_CLERK_CALLS
-from labrpc.harness.command_summary import describe_command
-from labrpc.harness.wording import describe_fields
 from labrun.labs.service.diagnoses.copies import effects_of, losses_in
 from labrun.labs.service.diagnoses.execution import Execution
 from labrun.labs.service.diagnoses.handling import Handler, last_decision_of_clerk, lines_of, way_to_call
 from labrun.labs.service.diagnoses.request_numbers import looks_repeated
 from labrun.labs.service.diagnoses.wrong_effects import has_executed
 from labrun.labs.service.diagnoses.wrong_result import WrongResult
+from labrun.labs.service.harness.clerk_calls import MAX_CLERK_CALLS
 from labrun.labs.service.service_model import AcceptedEntry, AnyOperation, ServiceIndex, reply_of
+from labwatch.command_summary import describe_command
 from labwatch.findings.fact import Fact
 from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import Line
 from labwatch.state.values import Key
+from labwatch.wording import describe_fields
 
 if TYPE_CHECKING:
-    from kvraft._harness.clerk_calls import ClerkCall
+    from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 MAX_COMPARED = 100  # the last confirmations, among which the usual one is found
 

@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from labrpc.harness.wording import time_of
 from labrun.labs.service.diagnoses.copies import effects_of, is_ambiguous, losses_in
 from labrun.labs.service.diagnoses.execution import Execution, shows_stores
 from labrun.labs.service.diagnoses.handling import Handler, lines_of
@@ -16,9 +15,10 @@ from labrun.labs.service.diagnoses.without_messages import has_stand_ins
 from labrun.labs.service.diagnoses.wrong_result import WrongResult
 from labrun.labs.service.service_model import AnyOperation, ServiceIndex
 from labwatch.findings.finding import SYMPTOM, Finding, detects, diagnosis
+from labwatch.wording import time_of
 
 if TYPE_CHECKING:
-    from kvraft._harness.clerk_calls import ClerkCall
+    from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 
 @detects("lost in a snapshot", SYMPTOM)

@@ -16,8 +16,8 @@ from labrun.labs.service.service_model import AnyOperation, ServiceIndex
 from labwatch.findings.examined_model import Scene
 
 if TYPE_CHECKING:
-    from kvraft._harness.clerk_calls import ClerkCall
-    from kvraft.config import Trial
+    from labrun.labs.service.harness.clerk_calls import ClerkCall
+    from labrun.labs.service.harness.trial import ServiceTrial
 
 Harm = Literal["lost", "repeated", "late", "other"]
 """How the write went wrong: the service lost it, executed it twice, or executed it after a later write.
@@ -84,7 +84,7 @@ def wrong_get(services: Sequence[ServiceIndex]) -> WrongResult | None:
     return result if write else _with_suspect_write(result)
 
 
-def _rejected_get(harness: Trial) -> Operation | None:
+def _rejected_get(harness: ServiceTrial) -> Operation | None:
     """Return a Get that no order of the operations explains, or whose value the test has not expected."""
     judgement = harness.judgement
     if judgement and judgement.verdict == "illegal" and judgement.result:

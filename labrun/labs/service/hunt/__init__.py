@@ -5,5 +5,6 @@
 
 In a service's walk, the scenario decides what Raft does. Most mistakes of a service need a state that a real Raft
 rarely reaches, such as a leader that returns before its handlers have timed out. A walk keeps the service small, so
-that its steps often meet, and it is cheap, so that a hunt runs hundreds. kvraft._harness.scenarios.walk has the steps.
+that its steps often meet, and it is cheap, so that a hunt runs hundreds. labrun.labs.service.harness.walk has the
+steps.
 """

@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from random import Random
 from typing import Any
 
-from kvraft._harness.scenarios.walk import KEYS
 from labrpc.harness.wording import joined
 from labrun.hunt.activity import Activity
 from labrun.hunt.walks import Lines, Walks, call, literal, sleep, step
+from labrun.labs.service.harness.walk import KEYS
 from labrun.labs.service.hunt.lines import (
     SERVERS,
     OperationLine,

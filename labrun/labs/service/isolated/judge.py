@@ -11,12 +11,12 @@ from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any, ClassVar
 
-from labrpc.harness.command_summary import Unread
-from labrpc.harness.wording import shown
 from labrun.labs.raft.isolated.judge import ElectedServer, RaftJudge
 from labrun.labs.service.isolated.maker import Applied, MadeSnapshot, ServiceEvent, Summary, Took
 from labrun.run.isolated.judge.server_proxy import RemoteObject, ServerProxy, Shared
 from labrun.run.isolated.protocol import frames as wire
+from labwatch.command_summary import Unread
+from labwatch.wording import shown
 from raft.api import ApplyMsg
 
 __tracebackhide__ = True
@@ -95,6 +95,6 @@ class ServiceServer(ElectedServer):
 
 
 def _command(summary: Summary) -> Any:
-    """Return a command as labrpc.harness.command_summary has summarised it in a server process. Raises FrameError."""
+    """Return a command as labwatch.command_summary has summarised it in a server process. Raises FrameError."""
     value = wire.unbox_command(summary.value)
     return value if summary.fields is None else Unread(shown(str(value)), summary.fields)

@@ -10,15 +10,16 @@ from typing import Annotated, Any, ClassVar
 
 import msgspec
 
-from labrpc.harness.wording import shown
 from labrun.run.isolated.protocol import frames as wire
 from labrun.run.isolated.server.maker import LabChannel, Maker
+from labwatch.command_summary import summarize
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 
 
 class Summary(msgspec.Struct, frozen=True, array_like=True):
-    """A command (labrpc.harness.command_summary): the box of a plain value, or of a text, with fields."""
+    """A command (labwatch.command_summary): the box of a plain value, or of a text, with fields."""
 
     value: wire.Value
     fields: Annotated[dict[wire.Name, int | wire.Name], msgspec.Meta(max_length=wire.MAX_FIELDS)] | None = None
@@ -52,18 +53,25 @@ ServiceEvent = Took | Applied | MadeSnapshot
 class ServiceMaker(Maker):
     """Gives a server the solution's Raft."""
 
-    modules: ClassVar[tuple[str, ...]] = ("raft.api", "raft.persister", "kvraft.api", "kvraft._harness.observed_raft")
+    modules: ClassVar[tuple[str, ...]] = (
+        "raft.api",
+        "raft.persister",
+        "kvraft.api",
+        "labrun.labs.service.harness.observed_raft",
+    )
 
     def __init__(self, import_module: Callable[[str], Any], channel: LabChannel) -> None:
         super().__init__(import_module, channel)
-        self._observer = _Observer(channel.tell, import_module("labrpc.harness.command_summary").summarize)
-        self._observed_raft = import_module("kvraft._harness.observed_raft")
+        self._observer = _Observer(channel.tell)
+        self._observed_raft = import_module("labrun.labs.service.harness.observed_raft")
 
     def make(self, functions: Mapping[str, Callable[..., Any]], role: str, *args: Any) -> list[Any]:
         """Return a server and its Raft, or a clerk."""
         if role.endswith("clerk"):
             return super().make(functions, role, *args)
-        self._raft_maker = self._observed_raft.RaftMaker(functions["raft"], (self._channel.number, 0), self._observer)
+        self._raft_maker = self._observed_raft.ObservedRaftMaker(
+            functions["raft"], (self._channel.number, 0), self._observer
+        )
         self._import("kvraft.api").use_raft(self._raft_maker)
         server = functions[role](*args)
         return [server, self._raft_maker.unwrap(server.rf)] if hasattr(server, "rf") else [server]
@@ -75,15 +83,14 @@ class ServiceMaker(Maker):
     def threads_without_kill(self) -> list[threading.Thread]:
         """Return the threads of a Raft that has no Kill. They are no leaks."""
         crasher = self._raft_maker.crasher
-        return self._import("labrpc.harness.without_kill").threads_of([crasher]) if crasher else []
+        return self._import("labrun.harness.without_kill").threads_of([crasher]) if crasher else []
 
 
 class _Observer:
     """Sends the events of a RaftObserver to the judge, which adds server and incarnation."""
 
-    def __init__(self, send: Callable[[Any], None], summarize: Callable[[Any], Any]) -> None:
+    def __init__(self, send: Callable[[Any], None]) -> None:
         self._send = send
-        self._summarize = summarize
 
     def took(self, server: int, incarnation: int, command: Any, answer: Any) -> None:
         is_valid = isinstance(answer, tuple) and tuple(map(type, answer)) == (int, int, bool)
@@ -102,7 +109,7 @@ class _Observer:
         self._send(MadeSnapshot(_number(index), _size(snapshot)))
 
     def _summary(self, command: Any) -> Summary:
-        summary = self._summarize(command)
+        summary = summarize(command)
         if not hasattr(summary, "fields"):
             return Summary(wire.box(summary))
         fields = {name: value for name, value in summary.fields.items() if len(name) <= wire.MAX_NAME}

@@ -1,13 +1,13 @@
 """The written scenarios of part 3A, which also apply to the controller and to shards.
 
 Parts 4A and 4B run the same functions, so these use only the methods that all services share
-(kvraft._harness.scenarios.steering).
+(labrun.labs.service.harness.steering).
 """
 
 from collections.abc import Callable
 
-from kvraft.config import Config
 from labrun.hunt.written import Subject
+from labrun.labs.kv.harness.config import Config
 
 OPERATIONS = Subject("3A", "operations")
 REPETITIONS = Subject("3A", "repeated requests")

@@ -2,8 +2,8 @@
 
 from collections.abc import Callable
 
-from kvraft.config import Config
 from labrun.hunt.written import Subject
+from labrun.labs.kv.harness.config import Config
 
 TRIMMING = Subject("3B", "trimming the log")
 RESTORING = Subject("3B", "restoring snapshots")

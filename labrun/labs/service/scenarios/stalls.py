@@ -2,8 +2,8 @@
 
 from collections.abc import Callable, Sequence
 
-from kvraft.config import Config
 from labrun.hunt.written import Learned, Subject
+from labrun.labs.kv.harness.config import Config
 
 WITHOUT_SNAPSHOTS = Subject("3A", "stalled threads")
 WITH_SNAPSHOTS = Subject("3B", "stalled threads")

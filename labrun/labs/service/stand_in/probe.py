@@ -1,8 +1,8 @@
-"""Find out whether a service needs its own Raft, or can run on the stand-in (kvraft._harness.scenarios.stand_in_raft).
+"""Find out whether a service needs its own Raft, or can run on the stand-in.
 
 A service may rely on *extras*: whatever its own Raft does beyond raft.api. The stand-in serves the common ones
-(kvraft._harness.extras). A service must never fail for the lack of another one, so the lab looks for these in three
-ways, and runs the walks on the service's own Raft if it finds any:
+(labrun.labs.service.harness.extras). A service must never fail for the lack of another one, so the lab looks for these
+in three ways, and runs the walks on the service's own Raft if it finds any:
 
 1. A calm walk on the own Raft shows the attributes that the service uses, and what that Raft puts on applyCh.
 2. The same walk must pass on the stand-in. This covers the extras that the lab cannot name, such as a snapshot on
@@ -14,12 +14,12 @@ ways, and runs the walks on the service's own Raft if it finds any:
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from kvraft._harness.extras import Served
 from labrun.hunt.execute import Target, run_scenario
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.walks import tidy
+from labrun.labs.service.harness.extras import Served
 from labrun.labs.service.hunt.lines import SERVERS
 from labrun.labs.service.hunt.walks import ServiceWalks
 from labrun.run.trial_result import TrialResult
@@ -47,8 +47,9 @@ def find_extras(solutions: Solutions, part: str) -> FoundExtras:
     own = _run(target, scenario, served=None)
     if own.trial is None or own.journal is None:
         return FoundExtras()  # the servers cannot start, and the other scenarios say why
-    served, unexplained = own.trial.extras.conclude()
-    for extra in (own.trial.extra, *_extras_on_apply_channel(own.journal.events), *unexplained):
+    trial: Any = own.trial  # a ServiceTrial of the walk's world, with LearnedExtras
+    served, unexplained = trial.extras.conclude()
+    for extra in (trial.extra, *_extras_on_apply_channel(own.journal.events), *unexplained):
         if extra:
             return FoundExtras(extra)
     if solutions.trusts_base or not solutions.own:

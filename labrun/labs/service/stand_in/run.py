@@ -5,9 +5,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from warnings import WarningMessage
 
-from labrpc.harness.config import Trial
-from labrpc.harness.wording import shown
 from labrun.guards.debugger_calls import is_at_prompt
+from labrun.labs.service.harness.trial import ServiceTrial
 from labrun.labs.service.stand_in.probe import FoundExtras, find_extras
 from labrun.run.server_clocks import ServerClock
 from labrun.run.trial_result import Observations, TrialResult
@@ -16,6 +15,7 @@ from labrun.run.trial_settings import LabTest
 from labrun.run.virtual_time import VirtualTimeRun
 from labrun.solution import pinned_files
 from labsim import World
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 
@@ -25,6 +25,7 @@ ARGUMENT = "controls_raft"
 class ServiceRun(VirtualTimeRun):
     """Runs a trial of lab 3 or 4. It adds the `extras` to its settings, so that a repetition takes the same Raft."""
 
+    trial: ServiceTrial | None
     _controls_raft = False  # whether the test has asked for the stand-in
 
     def _attempt(self, test: LabTest) -> None:
@@ -62,12 +63,12 @@ class ServiceRun(VirtualTimeRun):
         extras: FoundExtras = solutions.probed[part]
         return extras
 
-    def _prepare_trial(self, world: World, trial: Trial) -> None:
+    def _prepare_trial(self, world: World, trial: ServiceTrial) -> None:
         trial.admits_stand_in = functools.partial(self._admits_stand_in, world, trial)
         trial.is_at_prompt = is_at_prompt
         trial.in_place_of_base = functools.partial(self._maker, self.settings.solutions.base.piece.entry_points[0])
 
-    def _admits_stand_in(self, world: World, trial: Trial) -> bool:
+    def _admits_stand_in(self, world: World, trial: ServiceTrial) -> bool:
         """Return whether the test gets the stand-in. Otherwise give it the clocks of the solution's own Raft."""
         extras = self.settings.extras or FoundExtras(f"the test's own file does not pass {ARGUMENT}")
         self._keep(extras)

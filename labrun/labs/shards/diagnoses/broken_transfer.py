@@ -6,7 +6,6 @@ Each finding continues a sentence about the stopped shard (`stopped_shard`). Bot
 import math
 
 from kvraft._harness.operation import Operation
-from labrpc.harness.wording import time_of
 from labrun.labs.raft.apply_channel import receipts_in
 from labrun.labs.service.diagnoses.copies import effects_of, losses_in
 from labrun.labs.service.diagnoses.handling import Handler, lines_of, way_to_call
@@ -20,6 +19,7 @@ from labwatch.messages import sent_fields
 from labwatch.source import Line
 from labwatch.trial_model import Call
 from labwatch.views.narrator import fields_of_reply
+from labwatch.wording import time_of
 
 
 def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -> Finding | None:

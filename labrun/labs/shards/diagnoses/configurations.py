@@ -10,10 +10,10 @@ from dataclasses import replace
 from itertools import islice, pairwise
 from typing import Any
 
-from labrpc.harness.wording import listed
 from labrun.labs.raft.apply_channel import receipts_in
 from labrun.labs.service.diagnoses.execution import stores_of
 from labrun.labs.service.service_model import ServiceIndex
+from labrun.labs.shards.controller_harness.invariants import Subject, Violation, violations, wrong_changes
 from labrun.labs.shards.diagnoses.controller import ControllerIndex, configurations_in
 from labrun.labs.shards.diagnoses.sharded_model import ShardedModel
 from labwatch.findings.finding import SYMPTOM, Finding, diagnosis
@@ -22,7 +22,8 @@ from labwatch.source import Line
 from labwatch.source.code import Code
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Object, Path
-from shardctrler._harness.invariants import Subject, Violation, describe_configs, violations, wrong_changes
+from labwatch.wording import listed
+from shardctrler._harness.client import describe_configs
 from shardctrler.api import Config
 
 WHICH_NUMBER = "does Query return the configuration of its number, or the newest one for -1 and for a larger number?"

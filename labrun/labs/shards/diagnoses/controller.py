@@ -7,11 +7,11 @@ from labrun.labs.service.diagnoses.request_numbers import looks_repeated
 from labrun.labs.service.diagnoses.wrong_effects import has_executed
 from labrun.labs.service.diagnoses.wrong_result import WrongResult
 from labrun.labs.service.service_model import AnyOperation, ServiceIndex
+from labrun.labs.shards.controller_harness.invariants import Violation
 from labwatch.messages import plainly
 from labwatch.state.recording import Change
 from labwatch.state.values import Object, Path, Value, parts_of
 from shardctrler._harness.client import ControllerOperation
-from shardctrler._harness.invariants import Violation
 
 ARGUMENTS = ("num", "shard", "gid")  # the skeleton's names for the arguments that are numbers
 

@@ -6,9 +6,9 @@ The lab's own tests keep their verdicts. So a passing trial may have a history t
 from collections.abc import Iterator
 
 from kvraft._harness.history import SHORT_SEARCH, judge
+from labrun.labs.shards.controller_harness.invariants import violations
 from labrun.labs.shards.diagnoses.sharded_model import ShardedModel
 from labwatch.findings.finding import DEFECT, Finding, detects
-from shardctrler._harness.invariants import violations
 
 
 @detects("wrong history of the controller", DEFECT)

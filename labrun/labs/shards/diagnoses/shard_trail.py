@@ -8,7 +8,6 @@ import math
 from collections.abc import Iterator
 from dataclasses import replace
 
-from labrpc.harness.wording import describe_fields
 from labrun.labs.service.diagnoses.copies import Effect, effects_of, losses_in
 from labrun.labs.service.diagnoses.execution import shows_stores
 from labrun.labs.service.diagnoses.trail import (
@@ -27,9 +26,10 @@ from labrun.labs.service.service_model import reply_of
 from labrun.labs.shards.diagnoses.shard_way import Move, ShardWay, Transfer
 from labrun.labs.shards.diagnoses.sharded_model import ShardedModel
 from labrun.labs.shards.diagnoses.transfers import acceptance_of, source_of
+from labrun.labs.shards.harness.walk import TRANSFER_TIME
 from labwatch.findings.finding import SYMPTOM, Finding, diagnosis
 from labwatch.source import Line
-from shardkv._harness.scenarios.walk import TRANSFER_TIME
+from labwatch.wording import describe_fields
 
 ONLY_ONCE = "does a group install or delete a shard only once, and only for the configuration of that move?"
 ONLY_AFTERWARDS = "does the group install a shard exactly once, and serve its keys only afterwards?"

@@ -11,6 +11,7 @@ from labrun.labs.service.diagnoses.stages import LONG, scene_of_hang
 from labrun.labs.service.diagnoses.without_messages import has_stand_ins, latest_election
 from labrun.labs.service.diagnoses.wrong_result import WrongResult, wrong_get
 from labrun.labs.service.service_model import ServiceIndex, ServiceModel
+from labrun.labs.shards.controller_harness.invariants import Violation, violations
 from labrun.labs.shards.diagnoses.controller import ControllerIndex, configurations_in, wrong_query
 from labrun.labs.shards.ownership import KnownConfiguration, configs_in_replies, configurations
 from labwatch.findings.evidence import Evidence
@@ -25,7 +26,6 @@ from labwatch.source import Line, Source
 from labwatch.state.recording import Change, Owner
 from labwatch.state.values import Key
 from labwatch.trial_model import Call
-from shardctrler._harness.invariants import Violation, violations
 from shardkv.api import key2shard
 
 LATELY = 5.0  # s before the failure, in which a group that still tries to move a shard has made a Call

@@ -1,8 +1,8 @@
 """Say where a shard has stopped whose owner keeps refusing an operation.
 
-The failure's message already has the key's owner and its answers (shardkv/_harness/hangs.py). A move may have stood
-still long before the failure, and the test may have shut one of its groups down since. So each finding is about the
-last moment at which its group ran (`held_up_group`), and about the first seconds of a repeated request
+The failure's message already has the key's owner and its answers (labrun/labs/shards/harness/hangs.py). A move may have
+stood still long before the failure, and the test may have shut one of its groups down since. So each finding is about
+the last moment at which its group ran (`held_up_group`), and about the first seconds of a repeated request
 (`stuck_request`).
 """
 

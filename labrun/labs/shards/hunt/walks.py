@@ -10,9 +10,9 @@ from collections.abc import Iterator, Sequence
 from random import Random
 from typing import NamedTuple
 
-from kvraft._harness.scenarios.walk import KEYS
 from labrun.hunt.activity import Activity
 from labrun.hunt.walks import literal, sleep, step
+from labrun.labs.service.harness.walk import KEYS
 from labrun.labs.service.hunt.lines import SERVERS, config_line, disturbance, groups_in, operation_line, start_line
 from labrun.labs.service.hunt.walks import FAULTS, HIDDEN_COMMITS, MESSAGES, OUTAGE, Fault, WalkSteps
 from shardctrler.api import NShards

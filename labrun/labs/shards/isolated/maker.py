@@ -34,7 +34,10 @@ class ShardMaker(ServiceMaker):
     def _mortal(self, ends: Any) -> Any:
         """Let the ends in a list, tuple or dict end their callers after Kill."""
         plain = self._import("labrpc").ClientEnd
-        return wire.replace_each(plain, ends, lambda end: self._ends.MortalEnd(end, lambda: self._is_killed))
+        end_thread = self._import("labwatch.stacks.leaks").end_current_thread
+        return wire.replace_each(
+            plain, ends, lambda end: self._ends.MortalEnd(end, lambda: self._is_killed, end_thread)
+        )
 
     def before_kill(self) -> None:
         self._is_killed = True

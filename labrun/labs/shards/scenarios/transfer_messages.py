@@ -1,7 +1,7 @@
 """The sweeps of part 4B, in which each fault hits each message of a transfer.
 
 Few walks disturb one message at the right moment, so the sweeps do that systematically. `undisturbed_move` learns the
-messages. shardkv/_harness/scenarios/moving_shard.py explains their names.
+messages. labrun/labs/shards/harness/moving_shard.py explains their names.
 
 Most scenarios move five shards at once. Two move a single shard, because they write to a key that stays with the
 message's receiver, and a group that leaves has no such key.
@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from labrun.hunt.scenario import Arguments
 from labrun.hunt.written import Learned, Subject
-from shardkv._harness.scenarios.moving_shard import FILLING_SHARDS, REPLY_TO
-from shardkv.config import Config
+from labrun.labs.shards.harness.config import Config
+from labrun.labs.shards.harness.moving_shard import FILLING_SHARDS, REPLY_TO
 
 SUBJECT = Subject("4B", "messages of a transfer")
 

@@ -11,10 +11,10 @@ import sys
 from collections.abc import Iterable
 from types import FrameType
 
-from labrpc.harness.wording import one_line
 from labrun import PACKAGES
 from labrun.labs.description import Piece
 from labrun.record import AttributeRead
+from labwatch.wording import one_line
 
 MAX_READS = 20  # that a trial's record keeps
 BASES_OF_DATA = ("Enum", "NamedTuple", "TypedDict", "Struct", "Exception", "Error")  # no server inherits from these

@@ -23,12 +23,13 @@ snapshot 1 MB. Any other message may have 8 MB in real time; in virtual time, al
 """
 
 import itertools
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, NoReturn, Protocol, runtime_checkable
 
 import msgspec
 
 from labrpc.harness.instance import Instance
+from labrpc.harness.trial import Host
 from labrun.run.isolated.judge.attribute_reads import AttributeReads
 from labrun.run.isolated.judge.clock import JudgeClock
 from labrun.run.isolated.judge.reports import Reports
@@ -38,17 +39,18 @@ from labrun.run.isolated.protocol import frames as wire
 from labrun.solution.solutions import Solutions
 from labsim import World
 from labsim.scheduler.core import Scheduler
+from labwatch.stacks.thread_report import ThreadSummary
 
 __tracebackhide__ = True
 
 
-class Judge:
+class Judge(Host):
     """Runs the harness of one trial in `world`, which must be open.
 
     clock    makes the world's clock, given its scheduler
     load     what server processes are told to load (`Judge.load`)
     harness  the name of the module with the lab's Trial
-    trial    the arguments seed, out and observer of `Trial.of`
+    trial    the arguments seed, out and observer of the Trial
     """
 
     maker: ClassVar[str] = "labrun.run.isolated.server.maker:Maker"  # the class that makes the objects of a process
@@ -64,7 +66,8 @@ class Judge:
         self._starts = itertools.count()
 
         makers = {entry.role: _runs_elsewhere for source in load.sources for entry in source.piece.entry_points}
-        self.trial = world.import_module(harness).Trial.of(makers, *trial, virtual=self.clock.is_virtual, host=self)
+        self.trial = world.import_module(harness).Trial(makers, *trial, virtual=self.clock.is_virtual, host=self)
+        self.trial.ask_for_threads = self._threads_of_servers
         self.reports = Reports(self.trial, world.now, self.name_of)
         self.reads = AttributeReads(source.piece for source in load.sources)
         self._shared = Shared(
@@ -73,7 +76,7 @@ class Judge:
             self.reports,
             self.reads,
             labrpc=world.import_module("labrpc"),
-            crashed=world.import_module("labrpc.harness.stacks.leaks").Crashed,
+            crashed=world.import_module("labwatch.stacks.leaks").Crashed,
         )
         world.scheduler.outside = self.clock
 
@@ -129,12 +132,9 @@ class Judge:
             self._ready[process.me] = self._start(process.me)
         return True
 
-    def places(self, threads: Collection[object]) -> list[str]:
-        """Where the threads of the servers are. `threads`, which are the harness's own, are left out."""
+    def _threads_of_servers(self) -> list[ThreadSummary]:
         servers = [connection.server for connection in self.clock.connections]
-        self.trial.thread_summaries = [thread for s in servers if s.made for thread in s.threads()]
-        lines: list[str] = self.trial.describe_threads(self.trial.thread_summaries)
-        return lines
+        return [thread for server in servers if server.made for thread in server.threads()]
 
     def close(self) -> None:
         """End all processes."""

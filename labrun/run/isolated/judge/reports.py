@@ -8,13 +8,14 @@ from typing import Any
 
 import labgob
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.stacks.leaks import LeakWarning
-from labrpc.harness.stacks.thread_shortage import MESSAGE as NO_THREAD
-from labrpc.harness.trial import BaseTrial, LogLine, LogLineKind
+from labrpc.harness.trial import LogLine, LogLineKind
+from labrun.harness.trial import SupervisedTrial
 from labrun.run.isolated.protocol import frames as wire
 from labrun.run.watchers.busy_loops import BusyLoop
 from labsim.race.report import Race
 from labwatch.source.lines import CallSite, Line
+from labwatch.stacks.leaks import LeakWarning
+from labwatch.stacks.thread_shortage import MESSAGE as NO_THREAD
 
 MAX_RACES = 1000  # The judge drops a trial's further races, so that they cannot fill its memory. The value is a guess.
 
@@ -39,7 +40,7 @@ class Reports:
     `now` is the world's clock. `name_of` returns the name of a process in messages, given its number.
     """
 
-    def __init__(self, trial: BaseTrial, now: Callable[[], float], name_of: Callable[[int], str]) -> None:
+    def __init__(self, trial: SupervisedTrial, now: Callable[[], float], name_of: Callable[[int], str]) -> None:
         self.observer = trial.observer
         self.name_of = name_of
         self.races: list[Race] = []

@@ -12,10 +12,10 @@ from typing import Any
 
 import msgspec
 
-from labrpc.harness.cluster import TIME_LIMIT
-from labrpc.harness.config import Config
+from labrpc.harness.config import TIME_LIMIT, Config
 from labrun import HOME, LAB
 from labrun.guards.refused_calls import replaced
+from labrun.installation.lab_files import ATTACHED
 from labrun.run.busy_machine import blamed_on_busy_machine
 from labrun.run.isolated.judge.clock import JudgeClock
 from labrun.run.isolated.judge.judge import Judge, JudgeTools
@@ -87,6 +87,7 @@ class IsolatedRun(WorldRun):
         world = World(
             self.settings.streams,
             fresh=fresh,
+            subpackages=ATTACHED,
             keep=self.settings.harness,
             limit=TIME_LIMIT,
             wakeups=wakeups,
@@ -111,7 +112,7 @@ class IsolatedRun(WorldRun):
         self.trial = self.judge.trial
         config: Config = self.judge.trial.make_config(*args, **kwargs)
         self.watch_for_harm(config, self._observer, world.import_module("threading"))
-        world.scheduler.set_limit(self.trial.time_limit)
+        world.scheduler.set_limit(TIME_LIMIT)
         return config
 
     @property

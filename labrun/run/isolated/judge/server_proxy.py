@@ -14,8 +14,7 @@ from typing import Any
 import labgob
 import labrun.run.isolated.protocol.attributes  # noqa: F401 - registers the class of copies with labgob
 from labrpc.harness.failures import LabFailure
-from labrpc.harness.stacks.thread_report import ThreadSummary
-from labrpc.harness.wording import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT
 from labrun.record import CAUSES
 from labrun.run.isolated.judge.attribute_reads import AttributeReads
 from labrun.run.isolated.judge.clock import JudgeClock
@@ -27,6 +26,8 @@ from labrun.run.isolated.protocol.message_schema import stand_in
 from labrun.solution.locate import SolutionError
 from labsim.scheduler.core import SECOND, Scheduler
 from labsim.scheduler.simulated_thread import SimThread
+from labwatch.stacks.thread_report import ThreadSummary
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 
@@ -90,7 +91,7 @@ class Shared:
     reports: Reports
     reads: AttributeReads
     labrpc: Any  # the module, as the judge's world has it
-    crashed: type[BaseException]  # labrpc.harness.stacks.leaks.Crashed, as the judge's world has it
+    crashed: type[BaseException]  # labwatch.stacks.leaks.Crashed, as the judge's world has it
     quota: Quota = field(default_factory=Quota)
     transits: dict[Any, _Transit] = field(default_factory=dict)  # by labrpc.Request
     closed: bool = False  # whether the trial is over
@@ -304,7 +305,7 @@ class ServerProxy:
     # --- what a lab's subclass may change ---
 
     def _may_block(self, method: str) -> bool:
-        """Whether the current thread's call may take longer than MAX_ANSWER_TIME, as labrpc.harness.group allows."""
+        """Whether the current thread's call may take longer than MAX_ANSWER_TIME, as labrpc.harness.config allows."""
         return method != "Kill" and self._scheduler.current is not self._scheduler.main
 
     def _answer_of_crashed(self, method: str) -> Any:

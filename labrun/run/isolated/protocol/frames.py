@@ -37,9 +37,10 @@ from typing import Annotated, Any
 import msgspec
 
 import labgob
-from labrpc.harness.wording import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT
 from labrun.labs.description import Piece
 from labrun.solution.locate import Solution
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

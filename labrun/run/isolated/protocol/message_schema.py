@@ -13,8 +13,8 @@ import typing
 from typing import Any
 
 import labgob
-from labrpc.harness.wording import shown
 from labrun.run.isolated.protocol import frames as wire
+from labwatch.wording import shown
 
 _PLAIN = (bool, int, float, str)
 

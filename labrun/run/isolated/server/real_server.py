@@ -19,8 +19,7 @@ import traceback
 from os import _exit  # the solution's os._exit is another function
 from typing import Any, NoReturn
 
-from labrpc.harness.stacks.threads import Stacks
-from labrpc.harness.wording import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT
 from labrun.run.isolated.protocol import frames as wire
 from labrun.run.isolated.protocol.connection import Connection
 from labrun.run.isolated.protocol.turns import LoadSolution
@@ -28,6 +27,8 @@ from labrun.run.isolated.server import fork_server
 from labrun.run.isolated.server.solution_server import SolutionServer, maker_class
 from labrun.run.watchers.busy_loops import BusyLoopSampler
 from labrun.solution import load, locate
+from labwatch.stacks.threads import Stacks
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 

@@ -20,10 +20,8 @@ from typing import Any, NoReturn
 import msgspec
 
 import labrpc
-from labrpc.harness.stacks.thread_report import ThreadSummary, describe_hang, list_threads
-from labrpc.harness.stacks.thread_shortage import explain_thread_shortage, is_thread_shortage
-from labrpc.harness.stacks.threads import Stacks, describe_exception, innermost_line
-from labrpc.harness.wording import MAX_TEXT, shown
+from labrpc.harness.failures import describe_exception
+from labrpc.harness.wording import MAX_TEXT
 from labrun.guards.debugger_calls import debugger_replaced
 from labrun.installation.code_origin import is_users
 from labrun.run.isolated.protocol import frames as wire
@@ -34,10 +32,14 @@ from labrun.run.isolated.server.local_classes import describe_missing_class, fin
 from labrun.run.isolated.server.maker import Maker
 from labrun.run.isolated.server.stubs import JudgeConnection, Stubs
 from labrun.solution.locate import Solution
+from labwatch.stacks.thread_report import ThreadSummary, describe_hang, list_threads
+from labwatch.stacks.thread_shortage import explain_thread_shortage, is_thread_shortage
+from labwatch.stacks.threads import Stacks, innermost_line
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 
-LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in labrpc.harness.cluster
+LEAK_PATIENCE, LEAK_LIMIT = 1.0, 5.0  # s, as in labrpc.harness.config
 
 
 class _Lines(io.RawIOBase):
@@ -181,7 +183,7 @@ class SolutionServer:
     def _end_after_kill(self, answer: wire.Frame) -> NoReturn:
         """Let the solution's threads end after Kill, report those that do not, and exit."""
         self._judge.retire()
-        leaks = self._import("labrpc.harness.stacks.leaks")
+        leaks = self._import("labwatch.stacks.leaks")
         left = leaks.wait_for_threads(self.busy, LEAK_PATIENCE, LEAK_LIMIT)
         excused = self._maker.threads_without_kill()
         with warnings.catch_warnings(record=True) as found:
@@ -312,7 +314,7 @@ class SolutionServer:
 
     def _end_at_call(self, problem: str, caller: types.FrameType) -> NoReturn:
         """End the process because of a call of the solution, and tell the judge its line."""
-        threads = self._import("labrpc.harness.stacks.threads")
+        threads = self._import("labwatch.stacks.threads")
         place = threads.Place(caller.f_code.co_name, caller.f_code.co_filename, caller.f_lineno)
         self.end(wire.Verdict("exit", f"{problem}\n{shown(str(place))}"))
 

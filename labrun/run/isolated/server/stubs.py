@@ -59,7 +59,7 @@ class Stubs:
         self._declared: set[type] = set()
         self.end = _end_class(self._labrpc.ClientEnd, self._carry)
         self.persister = _persister_class(import_module("labrpc.harness.persister").Persister, judge.send)
-        if number >= 0:  # see labrpc.harness.stacks.threads.number_of
+        if number >= 0:  # see labwatch.stacks.threads.number_of
             for given in (self.end, self.persister):
                 given._server_number = number  # type: ignore[attr-defined]
 

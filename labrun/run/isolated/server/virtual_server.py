@@ -25,11 +25,10 @@ from typing import Any, NoReturn
 
 import msgspec
 
-from labrpc.harness.stacks.source_files import read_source
-from labrpc.harness.stacks.threads import Stacks
-from labrpc.harness.wording import MAX_TEXT, shown
+from labrpc.harness.wording import MAX_TEXT
 from labrun import LAB
 from labrun.guards.protected_files import files_protected
+from labrun.installation.lab_files import ATTACHED
 from labrun.run.isolated.protocol import frames as wire
 from labrun.run.isolated.protocol import machine_errors as preparation
 from labrun.run.isolated.protocol.connection import Connection
@@ -54,15 +53,18 @@ from labsim import SimulationError, World
 from labsim.scheduler.core import Scheduler
 from labsim.scheduler.simulated_thread import SimThread
 from labsim.scheduler.thread_dump import thread_states
+from labwatch.stacks.source_files import read_source
+from labwatch.stacks.threads import Stacks
+from labwatch.wording import shown
 
 __tracebackhide__ = True
 
 MODULES = (
     "labgob",
     "labrpc",
-    "labrpc.harness.stacks.leaks",
+    "labwatch.stacks.leaks",
     "labrpc.harness.persister",
-    "labrpc.harness.stacks.threads",
+    "labwatch.stacks.threads",
 )
 """The modules that the server processes of all labs use."""
 
@@ -252,6 +254,7 @@ class _Worlds:
             importlib.import_module("labrun.run.watchers.locked_calls")  # so that not each server process imports it
         self._world = World(
             begin.load.seed,
+            subpackages=ATTACHED,
             keep=(*MODULES, *maker_class(begin.load).modules),
             sources=pinned_files.PINNED,
             schedule=begin.schedule,

@@ -47,7 +47,7 @@ def test_each_program_hides_the_same_tools(handout: Path) -> None:
     hidden = [file for pattern in patterns for folder in handout.glob(pattern) for file in folder.rglob("*")]
     assert skipped == folded == {file.relative_to(handout).as_posix() for file in hidden if file.is_file()}
 
-    assert {"labrun/plugin.py", "raft/_harness/services.py", "kvraft/_harness/client.py"} <= skipped
+    assert {"labrun/plugin.py", "labrun/labs/raft/harness/services.py", "kvraft/_harness/client.py"} <= skipped
     shown = {name.partition("/")[0] for name in set(git(handout, "ls-files")) - skipped if "/" in name}
     assert shown == {".vscode", "docs", "kvraft", "labgob", "labrpc", "raft", "shardctrler", "shardkv", "tests"}
 

@@ -26,9 +26,9 @@ from labgrade.platforms.common import HandedInFile
 from labgrade.submissions.export_names import parse_name, result_names, safe_name
 from labgrade.submissions.safe_copy import Refused, SizeLimits, SubmissionCopy, open_file
 from labgrade.submissions.submission import Submission, look, take
-from labrpc.harness.wording import one_line
 from labrun import HOME
 from labrun.solution.in_folder import Folder
+from labwatch.wording import one_line
 from support.course.submissions import MAKE, folder, run_make, zipped
 
 pytestmark = pytest.mark.quick

@@ -234,7 +234,7 @@ def makers():
 
 
 def call_within_and_between_groups(makers, observer):
-    with Trial.of(makers, "seed", print, observer).make_config(1) as cfg:
+    with Trial(makers, "seed", print, observer).make_config(1) as cfg:
         other = cfg.add_group(2, "b")
         other.servers[1].learn(ends=cfg.ends_for(other.servers[1]))
         for caller in (cfg.servers[0], other.servers[1], other.make_client()):
@@ -262,7 +262,7 @@ def test_kill_is_called_at_a_crash_and_after_the_test():
         def Kill(self):
             killed.append(self.me)
 
-    with Trial.of({"server": Server}, "seed", print).make_config(2) as cfg:
+    with Trial({"server": Server}, "seed", print).make_config(2) as cfg:
         cfg.crash1(1)
         assert killed == [1]
         with pytest.raises(LookupError, match="no function of the solution that makes a client"):
@@ -272,7 +272,7 @@ def test_kill_is_called_at_a_crash_and_after_the_test():
 
 @pytest.mark.quick
 def test_result_line_counts_all_servers_and_the_operations_of_clients(makers):
-    trial = Trial.of(makers, "seed", print)
+    trial = Trial(makers, "seed", print)
     with trial.make_config(1) as cfg:
         client = cfg.add_group(2).make_client()
         client.names()

@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import pytest
 
 import labgob
-from labrpc.harness.declared_fields import as_declared
-from labrpc.harness.wording import describe_fields
+from labwatch.declared_fields import as_declared
+from labwatch.wording import describe_fields
 
 pytestmark = pytest.mark.quick
 

@@ -9,7 +9,7 @@ import traceback
 import pytest
 
 from conftest import REPOSITORY
-from labrpc.harness.stacks.frames import copy_frames
+from labwatch.stacks.frames import copy_frames
 
 pytestmark = [pytest.mark.quick, pytest.mark.platform]
 
@@ -50,7 +50,7 @@ def test_frames_are_read_without_garbage_collection_and_only_if_wanted(
 
 COPIES_RUNNING_THREADS = """
 import gc, sys, threading, time
-from labrpc.harness.stacks.frames import copy_frames
+from labwatch.stacks.frames import copy_frames
 
 class SlowGarbage:
     def __del__(self):

@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from labrpc.harness.stacks.thread_report import describe_hang, describe_thread, list_threads
-from labrpc.harness.stacks.threads import Stacks, ThreadFacts, held_at
 from labrun.run.simulated_world import stacks_of
 from labsim import Deadlock, World
 from labsim.scheduler.thread_dump import ThreadState
+from labwatch.stacks.thread_report import describe_hang, describe_thread, list_threads
+from labwatch.stacks.threads import Stacks, ThreadFacts, held_at
 
 pytestmark = [pytest.mark.quick, pytest.mark.platform]
 

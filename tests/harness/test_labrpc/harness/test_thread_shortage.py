@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from conftest import Lab, needs_fork
-from labrpc.harness.stacks.thread_shortage import MESSAGE, explain_thread_shortage, is_thread_shortage
+from labwatch.stacks.thread_shortage import MESSAGE, explain_thread_shortage, is_thread_shortage
 
 PROGRAM = """\
 from functools import partial

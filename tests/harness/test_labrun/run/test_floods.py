@@ -24,7 +24,7 @@ class Cluster:
         self.failures = []
         self.now = 0.0
         self.thread = 1
-        self._numbers_of_groups = [CONTROLLER, GROUP, OTHER_GROUP]
+        self._groups = [SimpleNamespace(numbers=numbers) for numbers in (CONTROLLER, GROUP, OTHER_GROUP)]
         self.is_stalling = False
         self.delays = SimpleNamespace(delays_a_service=False)
         self._trial = SimpleNamespace(failure=None, fail_later=self.failures.append)

@@ -10,10 +10,10 @@ from random import Random
 import pytest
 
 from conftest import REPOSITORY
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import explain
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
+from labwatch.stacks.frames import paused_garbage_collector
 from support.changes import REFERENCE, changed
 from support.diagnosis import texts_of
 from support.paths import BROKEN, SOLUTIONS, copy_sources

@@ -11,12 +11,12 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labgrade.results import grades
 from labgrade.results.texts import describe_test, repeat_on_windows
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import Explanation, explain
 from labrun.record import Cause
 from labrun.report.scoring import Scoring
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
+from labwatch.stacks.frames import paused_garbage_collector
 from support.changes import INHERITED, MARK, changed, edit, marked_line
 from support.diagnosis import texts_of
 from support.paths import SOLUTIONS

@@ -8,9 +8,10 @@ from typing import Any
 
 import pytest
 
-from kvraft._harness.history import Operation, describe
+from kvraft._harness.history import Operation
 from labrun import HOME
 from labrun.labs.raft.variables.log_layout import find_log
+from labrun.labs.service.harness.history_picture import describe
 from labrun.run.trial_settings import TrialSettings, Window
 from labwatch import picture
 from labwatch.journal import Took

@@ -7,8 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from kvraft._harness.history import Operation, describe
+from kvraft._harness.history import Operation
 from labrpc.harness.trial import NoteText
+from labrun.labs.service.harness.history_picture import describe
 from labwatch.picture import ours, page, write
 from support import browser
 from support.browser import Page

@@ -6,9 +6,9 @@ import sys
 
 import pytest
 
-from labrpc.harness.stacks.locks_in_source import locks_at
 from labwatch.source import Source, code_patterns
 from labwatch.source.code import Code
+from labwatch.stacks.locks_in_source import locks_at
 
 pytestmark = pytest.mark.quick
 

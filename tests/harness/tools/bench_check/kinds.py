@@ -21,7 +21,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import TESTS
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
@@ -33,6 +32,7 @@ from labrun.run.isolated.judge import run as isolated
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import TrialSettings
 from labrun.session.command_line.options import RACE_SHARE
+from labwatch.stacks.frames import paused_garbage_collector
 
 from ..traps.finding import target_for, tests_of
 from . import mistakes

@@ -18,7 +18,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Literal, TypeVar, get_args
 
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun.explain import explain
 from labrun.hunt.amount import Amount
 from labrun.record import COSTLY, cause_of, message_of
@@ -26,6 +25,7 @@ from labrun.report.stored_finding import LAB_WARNING
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
+from labwatch.stacks.frames import paused_garbage_collector
 
 from .changes import add_probes
 from .hunting import hunt

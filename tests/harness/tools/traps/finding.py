@@ -4,7 +4,6 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-from labrpc.harness.stacks.frames import paused_garbage_collector
 from labrun import HOME, TESTS
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
@@ -17,6 +16,7 @@ from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import TrialSettings
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from labwatch.stacks.frames import paused_garbage_collector
 
 
 class Result(NamedTuple):

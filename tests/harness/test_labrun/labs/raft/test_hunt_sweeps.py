@@ -9,9 +9,9 @@ from labrun.hunt.plan import hunts_of
 from labrun.hunt.printing import as_test
 from labrun.hunt.scenario import Scenario
 from labrun.labs import lab_of_part
+from labrun.labs.raft.harness.snapshot_arrival import SNAPSHOT
 from labrun.labs.raft.scenarios.snapshot_arrivals import ARRIVALS
 from labrun.run.stalls import StallLine
-from raft._harness.scenarios.snapshot_arrival import SNAPSHOT
 from support.paths import SOLUTIONS
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft

@@ -268,7 +268,7 @@ def test_correct_service_passes_walks_and_the_sweep_of_stalls(part, service):
 
 
 def test_history_that_is_too_hard_to_decide_is_no_failure(monkeypatch):
-    file = HOME / "kvraft/_harness/scenarios/walk.py"
+    file = HOME / "labrun/labs/service/harness/walk.py"
     impatient = changed(file.read_text(), {"MAX_SEARCH = 300_000": "MAX_SEARCH = 1"})
     monkeypatch.setitem(pinned_files.PINNED, str(file), impatient.encode())
     result = run_or_raise(target_for("3A", PLAIN_SERVICE).settings_for(walk_of(*APPEND, *APPEND), 1, is_hidden=True))

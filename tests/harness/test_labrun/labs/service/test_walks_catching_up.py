@@ -2,7 +2,7 @@
 
 import pytest
 
-from kvraft._harness.deliveries import Deliveries
+from labrun.labs.service.harness.deliveries import Deliveries
 from raft.api import ApplyMsg
 from support.raft_hunts import outcomes_of
 from test_labrun.labs.service.written_walks import run_walk

@@ -8,17 +8,17 @@ from typing import NamedTuple
 import pytest
 
 from conftest import REPOSITORY
-from labrpc.harness.stacks.thread_report import ThreadSummary
-from labrpc.harness.stacks.threads import AwaitedLock, Place, ThreadFacts, number_of
 from labrun.explain import explain, reruns
 from labrun.labs.shards.description import CONTROLLER_LAB, SHARDED_LAB
+from labrun.labs.shards.harness.hangs import Hang, describe_threads
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from labwatch.stacks.thread_report import ThreadSummary
+from labwatch.stacks.threads import AwaitedLock, Place, ThreadFacts, number_of
 from raft.persister import Persister
-from shardkv._harness.hangs import Hang, describe_threads
 from support.changes import write_service
 from support.diagnosis import kinds_of, texts_of
 from support.paths import SOLUTIONS

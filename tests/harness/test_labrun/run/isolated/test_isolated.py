@@ -20,7 +20,6 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, Lab, needs_fork
-from labrpc.harness.stacks.leaks import LeakWarning
 from labrun.labs.raft.isolated import judge as raft_judge
 from labrun.run import busy_machine
 from labrun.run.busy_machine import TooBusy
@@ -34,6 +33,7 @@ from labrun.run.trial_settings import TrialSettings
 from labrun.solution import load, locate
 from labrun.solution.shared_state import shared
 from labrun.solution.solutions import Solutions
+from labwatch.stacks.leaks import LeakWarning
 from raft.config import LabFailure, Trial
 from support.virtual_trials import run_failing, run_or_raise
 

@@ -477,12 +477,12 @@ def test_all_pieces_are_compiled_and_parsed_before_the_servers_start(monkeypatch
 
 
 def test_lab_finds_its_own_module_beside_one_of_the_solution(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """In real time, a server process imports labrpc.harness.stacks.leaks only when the server ends."""
+    """In real time, a server process imports labwatch.stacks.leaks only when the server ends."""
     (tmp_path / "raft.py").write_text("def Make(*_): pass")
     (tmp_path / "leaks.py").touch()
-    monkeypatch.delitem(sys.modules, "labrpc.harness.stacks.leaks", raising=False)
+    monkeypatch.delitem(sys.modules, "labwatch.stacks.leaks", raising=False)
     with load.loaded(locate.find("raft.py", tmp_path)):
-        assert importlib.import_module("labrpc.harness.stacks.leaks").wait_for_threads
+        assert importlib.import_module("labwatch.stacks.leaks").wait_for_threads
 
 
 SAVES_TWICE = """

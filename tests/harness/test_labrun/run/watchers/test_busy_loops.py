@@ -13,9 +13,9 @@ from types import SimpleNamespace
 import pytest
 
 from conftest import Lab
-from labrpc.harness.stacks.frames import copy_frames
 from labrun.run.watchers import busy_loops
 from labrun.run.watchers.busy_loops import MIN_SAMPLES, MIN_STARTING, BusyLoop, BusyLoopSampler, loop_around
+from labwatch.stacks.frames import copy_frames
 
 pytestmark = [pytest.mark.quick, pytest.mark.platform]
 

@@ -1,1 +1,0 @@
-"""The faults, waits and checks that hunts use in their scenarios for part 4A. The Go lab has no counterpart."""
