@@ -3,7 +3,7 @@
 To try it: python .github/grade.py. The exit status is 0 for full points, and 1 otherwise.
 
 Classroom 50 copies `.github/` from the template at each submission, but no other folder. So this script and its policy
-may be newer than the repository's tests and its lab, which may still be version 1.12.
+may be newer than the repository's tests and its lab, which may still be version 2.0.
 """
 
 import json
@@ -14,21 +14,16 @@ import tempfile
 from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+if not find_spec("labrun.installation"):
+    sys.exit("This repository's lab is older than version 2.0. Get the current lab from the template, and push again.")
+
+from labrun.installation.version import running_python
 from labrun.record import Record, from_line
-
-if TYPE_CHECKING or find_spec("labrun.installation"):
-    from labrun.installation.version import lab_version, running_python
-    from labrun.report.files import RECORDS
-    from labrun.report.scoring import Counted, Policy
-    from labrun.report.trials_table import repeat_lines
-else:  # their places in version 1.12
-    from labrun.scoring import Counted, Policy
-    from labrun.trials_table import repeat_lines
-    from labrun.version import lab_version, running_python
-
-    from labrun.report import RECORDS
+from labrun.report.files import RECORDS
+from labrun.report.scoring import Counted, Policy
+from labrun.report.trials_table import repeat_lines
 
 # Isolated servers inherit pytest's environment. It gets only the settings of Python and pytest, and so no secrets.
 VARIABLES = ("PATH", "HOME", "LANG", "TMPDIR", "PYTHONPATH", "LD_LIBRARY_PATH", "PYTEST_ADDOPTS", "PYTEST_TIMEOUT")
@@ -77,7 +72,7 @@ def files_of_tests(settings: dict[str, Any]) -> list[str]:
 
 def absent_tests(settings: dict[str, Any], records: list[Record]) -> list[str]:
     """Return the policy's tests that have not run, and that none of this repository's files of tests names."""
-    if "files" not in settings:  # the policy of an early release
+    if "files" not in settings:  # an update without --policy has kept the policy of an early release
         return []
     sources = b"".join(Path(file).read_bytes() for file in files_of_tests(settings))
     have_run = {record.test for record in records}
@@ -86,8 +81,7 @@ def absent_tests(settings: dict[str, Any], records: list[Record]) -> list[str]:
 
 def run_tests(settings: dict[str, Any], trials: dict[str, int]) -> list[Record]:
     """Run the lab's tests, with each server in a process of its own, and return their records."""
-    paper = "warn" if settings["paper"] == "safety" and lab_version().startswith("1.") else settings["paper"]
-    options = ["-n", "auto", "--isolate", f"--paper-rules={paper}"]
+    options = ["-n", "auto", "--isolate", f"--paper-rules={settings['paper']}"]
     options.append(f"--timeout={0 if settings['mode'] != 'real' else settings['limit']}")
     wanted = f"not ({' or '.join(settings['left_out'])})" if settings.get("left_out") else ""
     records: list[Record] = []
@@ -108,7 +102,7 @@ def failed_scenarios(
     """Run the written scenarios of each part that has earned points. Return a part's failure, with its cost."""
     if not settings.get("harm_cost"):
         return {}
-    if not hasattr(policy, "harm_cost"):
+    if not hasattr(policy, "harm_cost"):  # the repository has version 2.0
         print("The scenarios are not scored, because this repository has an older lab. Get it from the template.\n")
         return {}
     from labrun.check.worker.exchange import Task, worker_arguments

@@ -111,10 +111,12 @@ def test_run_without_records_never_passes(tmp_path: Path, monkeypatch, capsys, s
     assert capsys.readouterr().out.endswith(f"{last_line}\n")
 
 
-@pytest.mark.parametrize(("version", "paper"), [("1.12.0+ba56", "warn"), ("2.0.0+f46d", "safety")])
-def test_lab_gets_a_setting_that_it_knows(template: Path, monkeypatch, version: str, paper: str) -> None:
-    commands = []
-    monkeypatch.setattr(grade, "lab_version", lambda: version)
-    monkeypatch.setattr(grade.subprocess, "run", lambda command, stdout, env: commands.append(command))
-    grade.run_tests(json.loads((template / POLICY).read_text()), {"TestReElection2A": 1})
-    assert f"--paper-rules={paper}" in commands[0]
+def test_repository_with_a_lab_before_2_0_is_told_to_update(template: Path) -> None:
+    (template / "labrun").mkdir(exist_ok=True)
+    (template / "labrun/__init__.py").write_text("")
+    environment = os.environ | {"PYTHONPATH": str(template)}
+    command = [sys.executable, "-S", ".github/grade.py"]  # -S hides the installed lab
+    done = subprocess.run(command, cwd=template, env=environment, capture_output=True, text=True)
+    (line,) = done.stderr.splitlines()
+    assert "Get the current lab from the template" in line
+    assert done.returncode == 1
