@@ -14,7 +14,7 @@ entries        what a record shows, and which entries belong to one mistake
 listing        the report of each mistake, and their index
 live_view      the output while the check runs: the checklist and the reports
 estimate       the points that a handout's policy gives for these results
-course_python  the lines that the course's older Python cannot parse
+course_python  the note that the course grades with another Python
 screen         the end of the output, and the exit status
 junit          the same for --junitxml
 """

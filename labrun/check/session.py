@@ -14,7 +14,6 @@ from pathlib import Path
 import pytest
 
 from labrun.check.checks import HUNT, checks_for
-from labrun.check.course_python import NoRuff, syntax_errors_in_grading
 from labrun.check.jobs import Job, RunningJob
 from labrun.check.junit import junit_reports
 from labrun.check.live_view import LiveView
@@ -130,15 +129,6 @@ class CheckSession:
         is_verbose = config.get_verbosity() > 0
         height = FULL_HEIGHT if is_verbose else max(shutil.get_terminal_size().lines - ROWS_BELOW, MIN_HEIGHT)
         view = LiveView(runner, self._write, terminal_width(config), height, config.option.maxfail or 0)
-        try:
-            errors = syntax_errors_in_grading(modules)
-        except NoRuff as e:
-            errors = []
-            results.notes[str(e)] = None
-        if errors and view.max_mistakes:
-            return CheckSummary(
-                runner, view.listing, s.repeatable, self._selection, has_stopped=True, syntax_errors=errors
-            )
         with interruptions.catching_signals(), contextlib.closing(self._workers):
             runner.run(lambda: self._goes_on(view))
         if not interruptions.has_file_changed():  # an edit may have come after the last trial
@@ -153,7 +143,6 @@ class CheckSession:
             next_part=self._part_after(tests),
             has_stopped=view.is_full,
             unstarted_parts=[part.name for lab in unstarted_labs(config) for part in lab.parts],
-            syntax_errors=errors,
             dismissals=dismissals_in(sorted(tests.modules())),
             is_verbose=is_verbose,
         )

@@ -17,7 +17,6 @@ from labrun.check import course_python
 from labrun.installation.lab_files import HOME, MANIFEST
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
-from test_labrun.check.fake_check import POLICY as CHECK_POLICY
 from test_labrun.check.fake_check import Machine
 
 pytestmark = pytest.mark.quick
@@ -133,33 +132,18 @@ def test_update_replaces_a_python_that_the_lab_no_longer_supports(handout, use_p
     assert 'python-version: "3.15"' in (handout / JOB).read_text()
 
 
-def test_check_names_the_python_only_if_its_own_is_newer(handout, use_python):
+@pytest.mark.parametrize(("of_course", "of_student"), [("3.15", "3.16"), ("3.16", "3.15")])
+def test_check_names_the_courses_python_if_the_student_has_another(handout, use_python, of_course, of_student):
+    use_python(of_course)
     Handout("2A").make(handout)
     machine = Machine()
     assert "Python" not in machine.text()
-    use_python("3.16")
-    assert "graded with Python 3.15: to try it, delete .venv and reinstall with python3.15" in machine.text()
-
-
-def test_syntax_that_the_courses_python_lacks_prevents_done_and_the_estimate(handout, use_python):
-    """The course has Python 3.9 here, so that every supported Python has newer syntax."""
-    (handout / MANIFEST).write_text(json.dumps({"grading": {"python": "3.9"}}))
-    (handout / "new.py").write_text("a = 1\nmatch a:\n    case 1: pass")
-    (handout / "old.py").write_text("match = 1\n")
-    modules = [handout / name for name in ("new.py", "old.py", "deleted.py")]
-    screen = Machine(policy=CHECK_POLICY).check()
-    assert screen.is_done
-
-    screen.syntax_errors = course_python.syntax_errors_in_grading(modules)
-    text = "\n".join(screen.lines(80))
-    assert text.count("cannot parse") == 1
-    assert "the grader's Python 3.9 cannot parse new.py:2: " in text
-    assert not screen.is_done
-    assert text.endswith("again:\npytest --raft my.py --check -x")
-    assert "estimate" not in text
-
-    use_python("3.9")
-    assert not course_python.syntax_errors_in_grading(modules)
+    use_python(of_student)
+    (line,) = [line for line in machine.check().lines(80) if "ython" in line]
+    assert (
+        line == f"graded with Python {of_course}, not {of_student}: delete .venv and reinstall with python{of_course}"
+    )
+    assert machine.check().is_done
 
 
 def test_update_does_not_guess_the_python_of_an_earlier_handout(handout, use_python):
