@@ -142,7 +142,9 @@ class _Conversion:
                 continue
             if old.answered_status:
                 self._decide([Confirm(each.name, digest, old.answered_status)])
-            if old.path in older_files or (old.replaced_by and name not in self._old.grades):  # it did not count
+            is_older_file = old.path in older_files
+            was_replaced = old.replaced_by and name not in self._old.grades
+            if is_older_file or was_replaced:  # it did not count
                 self._decide([Remove(each.name, digest)])
         course = course.updated()
         late_work = LateWork(course)
@@ -163,9 +165,12 @@ class _Conversion:
                 if entry.has_row and entry.key in without_row:
                     objections.append(f"an earlier version of the lab has held back its row: {entry.describe()}")
             before, now = self._old.grades.get(name), results.grades.get(each.name)
-            is_final = before and before.is_final and (before.digest == each.last.digest or each.last.release == "1.0")
-            differs = before and now and is_final and is_finished(now) and now.score != before.score
-            fields = {"objection": "; ".join(objections), "former_score": before.score if before and differs else None}
+            former_score = None
+            if before and now and before.is_final:
+                is_of_last_attempt = before.digest == each.last.digest or each.last.release == "1.0"
+                if is_of_last_attempt and is_finished(now) and now.score != before.score:
+                    former_score = before.score
+            fields = {"objection": "; ".join(objections), "former_score": former_score}
             current = course.everybody[each.name]
             changes |= {(each.name, s.content): fields for s in (current.upload, current.submission)}
         for kept in self._folder.all_versions, self._folder.corrections:

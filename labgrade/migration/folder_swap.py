@@ -68,8 +68,7 @@ def _belongs_in_backup(path: Path) -> bool:
     name = path.name.removeprefix("labgrade-").removesuffix(".part")
     if path.name in (SETTINGS, LOCK):
         return False
-    return (
-        name in (*RESERVED, *OWN_FILES, *PLATFORM_CSV)
-        or has_results(path)
-        or (name.startswith("earlier-") and (path / SETTINGS).exists())
-    )
+    is_graders_name = name in (*RESERVED, *OWN_FILES, *PLATFORM_CSV)
+    if is_graders_name or has_results(path):
+        return True
+    return name.startswith("earlier-") and (path / SETTINGS).exists()  # an earlier grading inside the folder

@@ -82,7 +82,8 @@ def _main_files(old: OldAttempt, s: Submission) -> list[str] | None:
     if s.digest == old.digest or s.content == old.only_file:  # one file, under any name
         return []
     if old.release and s.kept_copy and (work := s.work.get(s.piece.key)):  # the old copy may have had only one file
-        for name in work.candidates if old.rejected else work.files[:1]:
+        candidates = work.candidates if old.rejected else work.files[:1]
+        for name in candidates:
             if _is_only_file(s.kept_copy, name, old) and len(with_chosen(s, [name]).work[s.piece.key].files) == 1:
                 return [name]
     return None
@@ -102,7 +103,9 @@ def _digest_of_first_release(path: Path) -> str:
 
 
 def _as_stored(name: str, old: OldAttempt, files: list[HandedInFile], folder: GradesFolder) -> Submission:
-    content = (not old.release and old.content) or old.only_file or old.digest or old.content
+    content = old.only_file or old.digest or old.content
+    if old.content and not old.release:  # the copy was made by today's rules
+        content = old.content
     return replace(
         unexamined(name, files),
         piece=folder.grading.syllabus.piece,

@@ -64,9 +64,10 @@ class OldUploads:
         self._history = _of_version_1_6(fields) if "last_scores" in fields else old.read(UPLOADS, UploadHistory)
         if not fields:
             self._read_last_upload(old)
+        has_platforms_list = course.roster and course.roster.platform
         for name, scores in self._history.submissions.items():
             current = course.everybody.get(names.get(name, ""))
-            if current and current.upload.id and not (course.roster and course.roster.platform):
+            if current and current.upload.id and not has_platforms_list:
                 self._by_number[current.upload.id] = scores
 
     def offers(self) -> list[Offer]:
@@ -115,9 +116,9 @@ class OldUploads:
             self._by_number |= {row.key: [score] for row, score in self._scores_in(old, name)}
         roster = self._course.roster
         for row, score in self._scores_in(old, SCORES):
-            for student in roster.with_key(row.key)[:1] if roster else ():
-                if student.who in self._course.matches.submissions:  # early uploads had all grades of the list
-                    self._history.students[_old_key(student)] = StudentHistory([score])
+            students = roster.with_key(row.key) if roster else ()
+            if students and students[0].who in self._course.matches.submissions:  # early uploads had all grades
+                self._history.students[_old_key(students[0])] = StudentHistory([score])
 
     def _scores_in(self, old: OldFolder, name: str) -> Iterator[tuple[Student, float]]:
         with contextlib.suppress(GradingError, FileNotFoundError):  # a file without scores has no students
