@@ -165,6 +165,8 @@ def _message_about(g: Grade, results: ClassResults) -> MessageToStudent:
 def _missing_submissions(results: ClassResults, with_removed: Matches) -> list[MessageToStudent]:
     """The messages for the students to whom not even a removed submission can belong, and who are not excused."""
     course = results.course
+    if not course.roster:
+        return []
     listed_already = {
         *course.matches.in_doubt,
         *with_removed.submissions,
@@ -172,7 +174,7 @@ def _missing_submissions(results: ClassResults, with_removed: Matches) -> list[M
     }
     text = f"We have not received your {course.grading.syllabus.piece.name}."
     messages = []
-    for x in course.roster.students if course.roster else ():
+    for x in course.roster.students:
         if x.who not in listed_already and not course.matches.submissions.get(x.who):
             listed_already.add(x.who)
             messages.append(MessageToStudent("", x.label, (x.email,) if x.email else (), text))

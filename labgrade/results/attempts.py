@@ -48,8 +48,10 @@ class Attempts:
             return None
         candidates = []
         for row in self._timed:
-            is_open_draft = row.student.status == "draft" and not self._is_draft_accepted
-            if not is_open_draft and (row is self.now or current.is_earlier or not self._describes_earlier_files(row)):
+            if row.student.status == "draft" and not self._is_draft_accepted:
+                continue
+            is_outdated = row is not self.now and not current.is_earlier and self._describes_earlier_files(row)
+            if not is_outdated:
                 candidates.append(row)
         for row in candidates:
             if not self._is_after(row, first_seen):

@@ -148,7 +148,7 @@ class ClassResults(Doubts):
             g.student = joined_names([x.label for x in s.receipt.submitters])
             g.id = ", ".join(x.id for x in s.receipt.submitters if x.id)
         elif not s.platform:
-            g.student, g.id = g.names, ", ".join(id for x in students for id in x.ids[:1])
+            g.student, g.id = g.names, ", ".join(x.ids[0] for x in students if x.ids)
         if course.roster and course.column:
             g.max_in_class_list = course.column.maximum((students or course.roster.students)[0])
         asked = doubts.about_score(course, current, self.trials, g, lateness)

@@ -32,7 +32,9 @@ def about_column(course: Course) -> Question | None:
     """Ask if the class list is for another assignment than the uploads, unless the staff has named its column."""
     column, current = course.column, course.lists.current
     uploaded = {upload.column for upload in course.folder.uploads if upload.rows} - {""}
-    if not (column and current and column.assignment and uploaded) or column.assignment in uploaded:
+    if not (column and current and column.assignment):  # no list names an assignment
+        return None
+    if not uploaded or column.assignment in uploaded:  # no upload contradicts the list
         return None
     if column.title == course.grading.assignment or title_key(column.title) in course.decisions.meanings.columns:
         return None
@@ -113,7 +115,8 @@ def about_score(
             yield Question(problem, (Answer("To choose", CHOOSE, "FILE"),))
     lacks_hunt = grading.hunt_cost and graded_class.missing_trials(graded, "hunt")
     needs_trials = not is_finished(g) or lacks_hunt or graded_class.missing_trials(graded, "scenarios")
-    if (needs_trials or graded.outdated) and not s.kept_copy:
+    must_run = needs_trials or graded.outdated
+    if must_run and not s.kept_copy:
         answer = grade_new_download("Pass the download again")
         yield Question("trials must run, but an earlier version of the lab has kept no copy of the files", (answer,))
     if graded.outdated:
@@ -126,7 +129,8 @@ def about_score(
             yield question
     is_asked_for_all = lateness.question == NO_TIME  # that answer also holds for a later regrade of work without points
     has_known_cost = lateness.delay.has_known_cost(grading.late_penalty)
-    if (g.score or g.penalty or is_asked_for_all) and not (has_known_cost or is_of_test_student(g)):
+    may_cost_points = g.score or g.penalty or is_asked_for_all
+    if may_cost_points and not has_known_cost and not is_of_test_student(g):
         yield lateness.question
     former = (current.correction or current.upload).former_score
     if former is not None and former != g.score:
@@ -152,7 +156,9 @@ def _about_choices(course: Course, current: Current, graded_class: GradedClass, 
     for piece, work in s.work_on(graded_class.pieces).items():
         doubt = describe_doubt(s, piece, work)
         may_be_old = current.may_be_left_over(piece.key)
-        if doubt and work.files[0] not in chosen and (piece in with_losses or work.is_untouched or may_be_old):
+        if not doubt or work.files[0] in chosen:  # the file is certain, or the staff has chosen it
+            continue
+        if piece in with_losses or work.is_untouched or may_be_old:
             doubts.append(doubt)
             is_untouched |= work.is_untouched
             is_left_over |= may_be_old

@@ -119,9 +119,11 @@ def _complete(draft: Draft, results: ClassResults) -> Decision:
 
 def _keys_of_grade(text: str, written: dict[str, Any], results: ClassResults) -> dict[str, Any]:
     is_accept = written["kind"] == Replace.__struct_config__.tag
-    entries = [
-        each for each in results.entries_called(text) if each.has_grade_to_keep or (each.state == "open" and is_accept)
-    ]
+    entries = []
+    for each in results.entries_called(text):
+        can_be_accepted = is_accept and each.state == "open"
+        if each.has_grade_to_keep or can_be_accepted:
+            entries.append(each)
     if len(entries) != 1:
         problem = "name one member of the group" if entries else "the class list has no conflicting grade"
         raise GradingError(f"{text}: {problem}")

@@ -249,10 +249,13 @@ def _grade_hunts(
         return HuntResult(part, r.cause, r.message, r.story, r.repeat, cost)
 
     results = []
-    for r in known["scenarios"].values() if g.harm_cost else ():
-        if not r.passed:
+    if g.harm_cost:
+        for r in known["scenarios"].values():
+            if r.passed:
+                continue
             found = result(r, g.harm_cost if is_charged(r) else 0.0)
-            causes = [cause for cause in r.causes[:1] if not cause.startswith("remark: ")]
+            has_cause = r.causes and not r.causes[0].startswith("remark: ")
+            causes = [r.causes[0]] if has_cause else []
             results.append(replace(found, is_charged=is_charged(r), is_harm=r.is_harm, causes=causes))
     # Version 2.0 has marked the records of broken rules as harm, too. So a hunt's record says nothing about it here.
     results += [result(r, g.hunt_cost) for r in known["hunt"].values() if g.hunt and not r.passed]

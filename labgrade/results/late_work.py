@@ -155,7 +155,8 @@ class LateWork:
         if by_rows:
             return _of_group(by_rows)
         has_status = any(each.now.student.status for each in attempts)
-        if current.timed.receipt or (current.timed.platform and has_status):
+        should_have_row = current.timed.receipt or (current.timed.platform and has_status)
+        if should_have_row:
             return Lateness(ANY_DELAY, question=NO_ROW)
         if not has_status and any("submitted" in each.now.roster.columns.values() for each in attempts):
             return Lateness(ANY_DELAY, question=EMPTY_CELL)

@@ -37,17 +37,20 @@ def notes_on_edited_files(course: Course) -> Iterator[str]:
     """The folder works with its own copies, so that a half-finished edit changes no score."""
     yield from filter(None, [note_on_edited_policy(course.folder.settings, course.out)])
     for option in ("--roster", "--groups"):
-        for kept in course.folder.lists.newest_first(is_groups=option == "--groups")[:1]:
-            if kept.path.parent == course.out or not kept.path.is_file():
-                continue
-            try:
-                with kept.path.open("rb") as file:
-                    digest = hashlib.file_digest(file, "sha256").hexdigest()
-            except OSError:  # another member of the staff may have passed it
-                continue
-            if digest != kept.digest:
-                command = shlex.join(["return", shown_path(course.out), option, shown_path(kept.path)])
-                yield f"{whole_path(shown_path(kept.path))} has changed. To apply the change: `{PROGRAM} {command}`"
+        lists = course.folder.lists.newest_first(is_groups=option == "--groups")
+        if not lists:
+            continue
+        kept = lists[0]
+        if kept.path.parent == course.out or not kept.path.is_file():
+            continue
+        try:
+            with kept.path.open("rb") as file:
+                digest = hashlib.file_digest(file, "sha256").hexdigest()
+        except OSError:  # another member of the staff may have passed it
+            continue
+        if digest != kept.digest:
+            command = shlex.join(["return", shown_path(course.out), option, shown_path(kept.path)])
+            yield f"{whole_path(shown_path(kept.path))} has changed. To apply the change: `{PROGRAM} {command}`"
 
 
 def _on_groups(course: Course, out: str) -> Iterator[str]:
@@ -66,7 +69,9 @@ def _on_groups(course: Course, out: str) -> Iterator[str]:
     names = []
     for name, current in course.counting.items():
         s, authors = current.submission, matches.authors(name)
-        if not s.platform or s.platform.numbers_groups or s.assigned or matches.is_named_after_group(name):
+        if not s.platform or s.platform.numbers_groups:  # a group's file cannot pass for one student's
+            continue
+        if s.assigned or matches.is_named_after_group(name):  # its owners are known
             continue
         if authors and not any(_is_spelled(student, s.student) for student in authors):
             names.append(name)
@@ -163,11 +168,14 @@ def _on_skipped_rows(results: ClassResults) -> Iterator[str]:
 def _on_withdrawn_scores(results: ClassResults) -> Iterator[str]:
     """A submission may have been removed, taken back or assigned to somebody else after the import of its score."""
     course, names = results.course, {}
-    for student in course.roster.students if course.roster else ():
+    if not course.roster:
+        return
+    for student in course.roster.students:
         own = course.matches.submissions.get(student.who, ())
         has_score_or_question = any(results.entries[name] or name in results.questions for name in own)
         is_zero = course.column and course.column.grade(student) == "0"  # as the staff enters it for missing work
-        if results.rules.has_uploaded_grade(student) and not (has_score_or_question or is_zero or results.about_class):
+        is_withdrawn = results.rules.has_uploaded_grade(student) and not has_score_or_question
+        if is_withdrawn and not is_zero and not results.about_class:
             names[student.who] = student.label
     if names:
         yield (

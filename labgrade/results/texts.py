@@ -123,7 +123,8 @@ def how_to_get_facts(failure: Failure | HuntResult) -> str:
     if not words or failure.cause not in ("lab", "died", "paper", "duty"):
         return ""
     steps = ["remove --isolate"] if "--isolate" in words else []
-    if "--hunt" not in words and (steps or "--sim" not in words):
+    gets_another_schedule = "--isolate" in words or "--sim" not in words
+    if gets_another_schedule and "--hunt" not in words:
         steps.append("add --trials 20" if "--sim" in words else "add --sim --trials 20")
     return f"To see which lines changed your servers' fields, {' and '.join(steps) or 'run this command'}."
 
@@ -152,7 +153,7 @@ def closing_table(grades: Sequence[Grade], grading: Grading, tests: Iterable[str
         )
         rows.append(row(g.name, g.names[:NAMES], [score, *counts], paper_summary(g) or "-", details))
     submitted = counted(len(grades), "submission")
-    trials = grading.describe_trials(t.test for g in grades[:1] for t in g.tests)
+    trials = grading.describe_trials([t.test for t in grades[0].tests] if grades else [])
     heading = f"{submitted}, {trials} starting at seed {grading.seed}, {grading.mode}:"
     left = 2 if named else 1
     lines = [heading, *(_fitted_table(rows, left, width) if width else table(rows, left=left))]

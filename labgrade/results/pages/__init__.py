@@ -205,7 +205,9 @@ def _kinds_of_failure(grades: Sequence[Grade]) -> list[KindOfFailure]:
     """The kinds of failure in a class, the most frequent first."""
     kinds: dict[str, KindOfFailure] = {}
     for g in grades:
-        for t in [] if g.reason else g.tests:  # submissions with a reason are among the students to contact
+        if g.reason:  # the submission is among the students to contact
+            continue
+        for t in g.tests:
             for first_line in (f.message.partition("\n")[0] for f in t.failures if f.cause != "not_run"):
                 wording = without_numbers(first_line)[:MAX_COMPARED]
                 kind = kinds.setdefault(wording, KindOfFailure(first_line, [], []))

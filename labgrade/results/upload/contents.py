@@ -57,7 +57,9 @@ class NextUpload:
         """The page's name; "" if the platform would give it to nobody, or to a user whose score it is not."""
         s = self._course.counting[name].submission
         users = {student.canvas_id for student in self._course.matches.students.get(name, ())} - {""}
-        if s.platform.numbers_uploads and s.id.isdigit() and users and s.id not in users:
+        names_a_user = s.platform.numbers_uploads and s.id.isdigit()
+        is_for_other_user = names_a_user and users and s.id not in users
+        if is_for_other_user:
             return ""
         return s.platform.feedback_name(s.student, s.id, s.upload)
 

@@ -149,8 +149,10 @@ class UploadRules:
         by_upload = self._by_unconfirmed_upload(entry, sent[-1]) if entry.is_unconfirmed else None
         is_equal = self._is_equal(entry.grade, entry.score)
 
-        if isinstance(answer, Keep) and answer.score == entry.score and (answer.grade == entry.grade or is_reopened):
-            return replace(entry, state="kept", grade=answer.grade, answer=answer)
+        if isinstance(answer, Keep) and answer.score == entry.score:
+            has_kept_grade = answer.grade == entry.grade
+            if has_kept_grade or is_reopened:
+                return replace(entry, state="kept", grade=answer.grade, answer=answer)
         if isinstance(answer, Replace) and self._still_holds(answer, entry, seen, is_reopened=is_reopened):
             return replace(entry, state="uploaded" if by_upload == "uploaded" else "replaced", answer=answer)
         if is_reopened and not is_equal:
@@ -168,7 +170,8 @@ class UploadRules:
         if not was_kept and self._is_own_lower_score(entry, sent, seen):
             return replace(entry, state="row")
         is_own = any(self._is_equal(entry.grade, each.row.score) for each in sent)
-        if was_kept or (isinstance(answer, Keep) and not is_own):
+        is_manual_after_keep = isinstance(answer, Keep) and not is_own  # no upload has had the present grade
+        if was_kept or is_manual_after_keep:
             return replace(entry, state="open", why_by_name="the staff has kept this student's grade before")
         return replace(entry, state="open")
 
@@ -181,7 +184,9 @@ class UploadRules:
             return True
         # A colleague may have restored the higher grade after the import. So one answer lowers a grade only once.
         has_been_lowered = entry.is_above_score and entry.last_uploaded == entry.score and not entry.is_unconfirmed
-        return not (is_reopened or has_been_lowered) and all(grade == answer.grade for grade in since)
+        if is_reopened or has_been_lowered:
+            return False
+        return all(grade == answer.grade for grade in since)
 
     def _by_unconfirmed_upload(self, entry: GradebookEntry, last: _Sent) -> State | None:
         """Return the state that follows from an upload which no list has followed; None if the grade decides."""
@@ -237,7 +242,8 @@ class UploadRules:
         return columns
 
     def _is_this_assignment(self, assignment: str) -> bool:
-        return not (assignment and self.assignment) or assignment == self.assignment
+        is_unknown = not assignment or not self.assignment
+        return is_unknown or assignment == self.assignment
 
     def _is_equal(self, grade: str, score: float) -> bool:
         return bool(grade and self._column and self._column.is_equal(grade, score))

@@ -28,7 +28,8 @@ class UploadSteps:
         roster = self._course.roster
         rules = self._results.rules
         is_list_old = not self._course.folder.lists.was_passed and any(map(rules.is_unconfirmed, rules.uploads))
-        if is_list_old and upload.rows and roster and roster.platform:
+        may_overwrite_grades = is_list_old and upload.rows
+        if may_overwrite_grades and roster and roster.platform:
             lines.append(
                 f"if a grade has changed since your last {roster.platform.list_name}, pass a new one first: "
                 f"`{self._return} --roster FILE`. Otherwise {roster.platform.risk_of_old_list}"
@@ -38,9 +39,10 @@ class UploadSteps:
     def without_writing(self, pending: NextUpload, ready: Upload | None) -> list[str]:
         """`ready` is the earlier upload whose files are at the top of the folder."""
         lines = [*self._about_earlier([each for each in self._earlier if each is not ready])]
+        has_grades_column = self._course.column and self._course.column.exists
         if not self._course.roster:
             lines += self._without_list()
-        elif pending and self._earlier and self._course.column and self._course.column.exists:
+        elif pending and self._earlier and has_grades_column:
             name = self._course.roster.platform.list_name
             lines.append(f"for the next upload, download a new {name}, and run `{self._return} --roster FILE`")
         elif pending:
