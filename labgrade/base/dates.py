@@ -103,12 +103,17 @@ class Dates:
 def read_day_in_words(text: str) -> date | None:
     """Read a day such as "7 Dec 2026". Return None for any other text, also for one in digits alone."""
     numbers = re.findall(r"\d+", text)  # a third one may be the month, whose place dateparser would guess
-    if len(numbers) != (3 if "年" in text else 2) or not any(re.fullmatch(r"20\d\d", each) for each in numbers):
+    expected_numbers = 3 if "年" in text else 2  # in "2026年12月7日", the month is a number, too
+    has_year = any(re.fullmatch(r"20\d\d", each) for each in numbers)
+    if len(numbers) != expected_numbers or not has_year:
         return None
     import dateparser  # not above: importing it takes long, and the autograder does without it
 
     time = dateparser.parse(text, languages=LANGUAGES, settings={"STRICT_PARSING": True, "PARSERS": ["absolute-time"]})
-    return time.date() if time and not (time.tzinfo or time.hour) else None
+    if time is None:
+        return None
+    is_more_than_a_day = time.tzinfo or time.hour
+    return None if is_more_than_a_day else time.date()
 
 
 def _with_digits(text: str) -> str:

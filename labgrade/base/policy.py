@@ -337,12 +337,15 @@ def _lab_around(folder: Path) -> str:
         lab = own_lab_around(folder)
     except LabError as e:
         raise GradingError(str(e)) from None
-    if lab and ((lab.home / TOOLS / MANIFEST).exists() or (lab.home / MANIFEST).exists()):
+    if lab is None:
+        return ""
+    is_handout = (lab.home / TOOLS / MANIFEST).exists() or (lab.home / MANIFEST).exists()
+    if is_handout:
         raise GradingError(
             f"{lab.home} is a handout, so a student may have changed its {FILE_NAME} and its tests: "
             "specify your own copy of the lab with --lab, or run the command outside the handout"
         )
-    return str(lab.home) if lab else ""
+    return str(lab.home)
 
 
 def _check_own_tests(tests: Sequence[Path], syllabus: Syllabus) -> None:
@@ -387,7 +390,8 @@ def _converted(name: str, value: Any, source: str) -> Any:
     try:
         converted = msgspec.convert(value, hint)
     except msgspec.ValidationError as e:
-        raise GradingError(f"{source}: {name} = {value!r}: {(choices and f'Expected {choices}') or e}") from None
+        problem = f"Expected {choices}" if choices else str(e)
+        raise GradingError(f"{source}: {name} = {value!r}: {problem}") from None
     if name == "worksheet_zone" and converted:
         try:
             zone_called(converted)
@@ -501,7 +505,7 @@ def in_words(g: Grading, tests: Mapping[str, str], platform: str = "") -> str:
     if hidden := [test for test in tests if test in g.hidden]:
         points = f"{sum(map(g.worth, hidden)):g} of the {sum(map(g.worth, tests)):g} points"
         said.append(f"{points} come from hidden tests, of which you see only the names, the points and the results")
-    cells = {test: test.replace("|", "\\|") + " (hidden)" * (test in hidden) for test in tests}
+    cells = {test: test.replace("|", "\\|") + (" (hidden)" if test in hidden else "") for test in tests}
     columns = {"test": cells, "points": {test: f"{g.worth(test):g}" for test in tests}}
     if len(set(map(g.trials_of, tests))) > 1:
         columns["trials"] = {test: str(g.trials_of(test)) for test in tests}

@@ -21,7 +21,8 @@ from labwatch.wording import listed, one_line, shown
 
 def extend(options: argparse.Namespace) -> None:
     is_for_one = bool(options.name and options.date)
-    if is_for_one == bool(options.file) or (options.file and options.name):
+    has_both_forms = options.file and options.name
+    if has_both_forms or not (is_for_one or options.file):
         raise GradingError("extend requires either a student and a date, or --file")
     with for_changing(options.out) as folder:
         course = Course(folder)

@@ -270,7 +270,7 @@ def _probability(failures: range, trials: int, rate: float) -> float:
 
 def _broken_rules(records: Sequence[Record]) -> tuple[float, str]:
     """The share of trials that broke a rule of the paper, and the name of the most frequent one."""
-    broken = Counter(rule for record in records for rule in record.broken_rules[:1])
+    broken = Counter(record.broken_rules[0] for record in records if record.broken_rules)
     return broken.total() / len(records), f" | {broken.most_common(1)[0][0]}" if broken else ""
 
 

@@ -95,8 +95,10 @@ def return_grades(options: argparse.Namespace) -> None:
         # An upload after each of several answers would leave the staff with as many files to import.
         is_answer = not options.roster and any([options.policy, options.column, options.status, options.groups, news])
         is_mistake = options.roster and may_list_only_extensions(course)
-        writes_upload = not (is_mistake or (is_answer and results.has_questions))
-        about = news if news and not (options.roster or options.groups or options.policy) else None
+        awaits_more_answers = is_answer and results.has_questions
+        writes_upload = not is_mistake and not awaits_more_answers
+        concerns_whole_class = options.roster or options.groups or options.policy
+        about = news if news and not concerns_whole_class else None
         notes += [*notes_on_lists, *news.values()]
         show(*notes, *write_results(results, about, writes_upload=writes_upload))
 

@@ -85,7 +85,8 @@ def _read_policy(options: argparse.Namespace, kept: Grading | None) -> Grading:
         kept = replace(kept, sandbox="auto")
     defaults = {key: getattr(kept, key) for key in KEPT_KEYS} if kept else None
     grading = policy.read(options.policy, kept, defaults=defaults, **given)
-    if grading.lab and not (options.lab or options.policy or kept):
+    has_staff_chosen_lab = options.lab or options.policy or kept  # otherwise it lies around the current folder
+    if grading.lab and not has_staff_chosen_lab:
         _refuse_lab_of_submission(Path(grading.lab), options.submissions)
     if options.seed is None and grading.seed == Grading.seed:
         grading = replace(grading, seed=kept.seed if kept else draw_seed())

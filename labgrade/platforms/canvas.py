@@ -63,7 +63,8 @@ class Canvas(Platform):
                 may_be_date = not rest["late"] and not re.search(r"[^\W\d_]", student)
                 is_unusual = bool(anonymous or may_be_date or re.search(r"_\d+_", student))
                 found.append(self._reading(student, rest)._replace(is_unusual=is_unusual))
-        if (typed := TYPED.fullmatch(text)) and not (anonymous or "_LATE_" in (typed["student"] or "")):
+        typed = TYPED.fullmatch(text)
+        if typed and not anonymous and "_LATE_" not in (typed["student"] or ""):
             name = ExportName(typed["student"] or "", typed["id"], bool(typed["late"]), typed["file"], self, text=True)
             found.append(name._replace(is_unusual=not name.student and name.id.isdigit()))
         return found
@@ -93,7 +94,8 @@ class Canvas(Platform):
     def has_exported(self, table: ClassList) -> bool:
         """People delete the row "Points Possible" before they sort a gradebook. Its titles remain."""
         titles = set(table.titles)
-        return bool(table.points_possible or ({"ID", "Section"} <= titles and {"SIS User ID", "SIS Login ID"} & titles))
+        has_gradebooks_titles = {"ID", "Section"} <= titles and {"SIS User ID", "SIS Login ID"} & titles
+        return bool(table.points_possible or has_gradebooks_titles)
 
     def is_test_student(self, name: str) -> bool:
         return name in ("Student, Test", "Test Student", "studenttest")  # in one column, in two, and in a file's name

@@ -88,7 +88,13 @@ class Processes:
         """Write the plan of a run into its folder. Raises OSError."""
         g, stage, submission = self.grading, block.stage, block.graded.submission
         isolated = g.isolated(stage)
-        mode: Mode = "virtual" if g.virtual(stage) else "isolated" if isolated else "real"
+        mode: Mode
+        if g.virtual(stage):  # with or without isolated servers
+            mode = "virtual"
+        elif isolated:
+            mode = "isolated"
+        else:
+            mode = "real"
         plan = RunPlan(
             stage,
             mode,

@@ -161,7 +161,9 @@ class ListHistory:
             keys = [student.key, *student.ids, student.email]
         for key in keys:
             found = other.with_key(key)
-            if _is_one_person(found) and (key == student.email or _may_have_one_name(student, found[0])):
+            if not _is_one_person(found):
+                continue
+            if key == student.email or _may_have_one_name(student, found[0]):
                 return found[0]
         own, found = (Lookup(roster).called(student.name) for roster in (self.roster, other))
         if _is_one_person(own) and _is_one_person(found) and not _have_other_identifiers(student, found[0]):
@@ -197,7 +199,8 @@ def _is_older(roster: Roster, other: Roster) -> bool:
             has_equal_time |= submitted == other_submitted
             has_earlier_change |= times < other_times
             has_long_gap |= other_submitted - submitted > ZONES
-    return has_earlier_change and (has_equal_time or has_long_gap)
+    is_independent_of_zones = has_equal_time or has_long_gap
+    return has_earlier_change and is_independent_of_zones
 
 
 def _is_one_person(rows: list[Student]) -> bool:
@@ -206,7 +209,9 @@ def _is_one_person(rows: list[Student]) -> bool:
 
 def _may_have_one_name(one: Student, other: Student) -> bool:
     """One student's number on a platform may be another one's in the registrar's list."""
-    return not (one.name and other.name) or not set(words(one.name)).isdisjoint(words(other.name))
+    if not one.name or not other.name:  # nothing speaks against it
+        return True
+    return not set(words(one.name)).isdisjoint(words(other.name))
 
 
 def _have_other_identifiers(one: Student, other: Student) -> bool:

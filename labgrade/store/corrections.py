@@ -35,7 +35,8 @@ def choose_files(course: Course, current: Current, text: str) -> list[str]:
 
     strays = [name for work in graded.work.values() for name in work.strays]
     is_stray = path.suffix != ".py" and path in [graded.path / name for name in strays]
-    if is_stray or (text in strays and not path.exists()):
+    is_name_of_stray = text in strays and not path.exists()
+    if is_stray or is_name_of_stray:
         raise GradingError(f"--file {one_line(text)} cannot run under this name: {_EDIT_A_COPY}")
     if not path.exists():  # an upload that a later one with the same name has replaced
         path = next((file.path for file in current.upload.handed_in if file.name.file == text), path)
@@ -105,7 +106,8 @@ def _choose_candidates(course: Course, s: Submission, text: str) -> bool:
     has_chosen = False
     for work in s.work.values():
         names = [name for name in work.candidates if path in _paths_of(s, name)]
-        if not path.exists() or (work.others and not text.startswith("./")):
+        may_mean_candidate = work.others and not text.startswith("./")  # "./" asks for the file in the current folder
+        if not path.exists() or may_mean_candidate:
             names = names or [name for name in work.candidates if text == s.renamed.get(name, name)]
             names = names or [name for name in work.candidates if posixpath.normpath(text) in _names_of(name)]
         elif not (work.others or work.strays):  # the staff may have edited the file since

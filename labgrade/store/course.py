@@ -96,8 +96,9 @@ class Course:
         versions = defaultdict(list)
         for current in self.everybody.values():
             for s in current.versions:
-                for student in s.receipt.students if s.receipt else ():
-                    versions[student].append(s)
+                if s.receipt:
+                    for student in s.receipt.students:
+                        versions[student].append(s)
         return versions
 
     def match(self, submissions: Sequence[Submission]) -> Matches:

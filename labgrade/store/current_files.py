@@ -74,7 +74,8 @@ class Current:
             return False
         for before in self.versions:
             old = before.work.get(piece, work)
-            had_graded_file = work.outlines == old.outlines or any(main in old.others for main in work.files[:1])
+            was_other_candidate = bool(work.files) and work.files[0] in old.others
+            had_graded_file = work.outlines == old.outlines or was_other_candidate
             ungraded_now = (*work.others, *work.strays, *upload.skipped)
             ungraded_before = (*old.others, *old.strays, *before.skipped)
             if before.path in upload.paths and had_graded_file and len(ungraded_now) > len(ungraded_before):
@@ -96,7 +97,8 @@ def find_current(
 def _with_reading(s: Submission, read: NameReader) -> Submission:
     """A later class list or decision may give the name of a file another reading."""
     name = read(s.path.name)
-    if len(s.paths) == 1 and not s.platform and name.platform and not name.is_unusual:
+    is_plain_file = len(s.paths) == 1 and not s.platform
+    if is_plain_file and name.platform and not name.is_unusual:
         return s  # it only looks like a name from Canvas
     if (name.platform, name.student, name.id) == (s.platform, s.student, s.id):
         return s

@@ -208,7 +208,8 @@ class Decisions:
         """Return the decisions of some kinds about a submission with certain files, the latest last."""
         found: list[D] = []
         for each in self._by_submission.get(name, ()):
-            if isinstance(each, kinds) and (not isinstance(each, AboutFiles) or content.startswith(each.files)):
+            is_about_other_files = isinstance(each, AboutFiles) and not content.startswith(each.files)
+            if isinstance(each, kinds) and not is_about_other_files:
                 found.append(each)
         return found
 

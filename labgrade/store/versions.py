@@ -22,12 +22,19 @@ def examine_version(
     """Return a version without a name, and keep its files. `known` has the same stamp. Raises OSError."""
     paths = [file.path for file in files]
     s = known
-    has_other_sender = s is not None and s.who != (files[-1].name.who or paths[-1])
-    if s is None or has_other_sender or (s.kept_copy and not is_intact(s.kept_copy, s.digest)):
+    if s is None or not _can_reuse(s, files):
         stamp = stamp_of(paths)  # before the files are read, in case they change meanwhile
         s = examine("", files, folder.grading.syllabus.piece, folder.folder_for_copies(), preferred)
         s = replace(s, stamp=stamp)
     return replace(s, receipt=receipt, date=folder.date.timestamp(), objection="", former_score=None)
+
+
+def _can_reuse(known: Submission, files: Sequence[HandedInFile]) -> bool:
+    """Whether a version with the stamp of `files` has their sender, and its copy, if any, is intact."""
+    sender = files[-1].name.who or files[-1].path
+    if known.who != sender:
+        return False
+    return not known.kept_copy or is_intact(known.kept_copy, known.digest)
 
 
 def add_download(folder: GradesFolder, found: Sequence[Submission]) -> None:

@@ -219,7 +219,8 @@ class Lookup:
         is_single_name = len(clues) == 1 and any(clues[0].text in name for name in names)
         is_year = all(YEAR.fullmatch(clue.text) for clue in clues)
         # "martin_ott" may be from somebody whom the list lacks, and not from Martin
-        if (is_single_name or is_year) and not more:
+        is_weak_clue = is_single_name or is_year
+        if is_weak_clue and not more:
             unknown = [word for word in rest if word.isalpha() and word not in general | NO_NAMES]
             more = [Clue(word, [], is_guess=True) for word in unknown]
         return [*clues, *more]

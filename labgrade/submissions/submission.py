@@ -195,7 +195,9 @@ def _with_solution(s: Submission, copy: SubmissionCopy, chosen: Collection[str])
 def with_chosen(s: Submission, chosen: Collection[str]) -> Submission:
     """Search the kept copy again, and prefer the main files that the staff has chosen among its candidates."""
     graded = {work.files[0] for work in s.work.values() if work.files}
-    if graded.issuperset(chosen) or not (s.kept_copy and s.kept_copy.is_dir()):
+    if graded.issuperset(chosen):
+        return s
+    if not (s.kept_copy and s.kept_copy.is_dir()):  # there is no folder to search
         return s
     copy = SubmissionCopy(s.kept_copy, s.piece)
     copy.label = s.label
@@ -212,7 +214,9 @@ def _has_late_work(s: Submission, copy: SubmissionCopy) -> bool:
 
 def has_same_solution(one: Submission, other: Submission) -> bool:
     """Whether the kept copies of two folders differ only in files on which no score can depend."""
-    if not (one.kept_copy and other.kept_copy and one.kept_copy.is_dir()) or one.work != other.work:
+    if not (one.kept_copy and other.kept_copy and one.kept_copy.is_dir()):  # there are no folders to compare
+        return False
+    if one.work != other.work:
         return False
     is_gradable = any(work.files for work in one.work.values())
     candidates = {name for work in one.work.values() for name in (*work.candidates, *work.files, *work.strays)}
