@@ -55,9 +55,11 @@ def _warnings(outcome: WorkerOutcome) -> Iterator[StoredFinding]:
     """Yield the warnings that need an action. Apart from leaks, a class of Python's warnings covers many mistakes."""
     for finding in (*outcome.record.all_findings, *(warning_of("", text, "python") for text in outcome.warnings)):
         line = next(iter(finding.lines), "")
+        needs_action = finding.cost or finding.found_by == "test"
         if finding.kind == LEAK:
             yield replace(finding, place=line)
-        elif finding.found_by == "python" and finding.cost == "points":
-            yield replace(finding, kind=without_numbers(finding.text), place=line)
-        elif finding.found_by != "python" and finding.kind and (finding.cost or finding.found_by == "test"):
+        elif finding.found_by == "python":
+            if finding.cost == "points":
+                yield replace(finding, kind=without_numbers(finding.text), place=line)
+        elif finding.kind and needs_action:
             yield replace(finding, certainty="warning", text=finding.as_warning)

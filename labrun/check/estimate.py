@@ -68,9 +68,11 @@ def _cost_of_entry(policy: Policy, entry: Entry) -> Cost:
         if not policy.scoring.warning_cost or entry.finding.cost != "points" or is_ignored:
             return "costs no points"
         return "costs points" if _is_as_graded(policy, entry.check, entry.record.test) else "may cost points"
-    is_hunted = entry.check == HUNT and entry.part in policy.parts.values()
-    if is_hunted and (policy.hunt_cost or (policy.harm_cost and _is_charged(entry))):
-        return "costs points"
+    if entry.check == HUNT and entry.part in policy.parts.values():
+        if policy.hunt_cost:  # any failed scenario is charged
+            return "costs points"
+        if policy.harm_cost and _is_charged(entry):
+            return "costs points"
     return _cost_of_failure(policy, entry.check, entry.record.test, verdict_of(entry.record))
 
 
@@ -81,14 +83,16 @@ def _is_charged(entry: Entry) -> bool:
 
 def _cost_of_failure(policy: Policy, check: Check, test: str, verdict: Verdict) -> Cost:
     """A broken rule can make a test fail in another trial. So can a race, but only if threads switch at any time."""
-    can_cost = verdict in _failing(policy) or (policy.scoring.warning_cost and verdict in _warning(policy))
+    costs_as_warning = policy.scoring.warning_cost and verdict in _warning(policy)
+    can_cost = verdict in _failing(policy) or costs_as_warning
     if can_cost and _is_as_graded(policy, check, test):
         return "costs points"
     return "costs no points" if verdict == "race" and policy.mode == "sim" else "may cost points"
 
 
 def _is_as_graded(policy: Policy, check: Check, test: str) -> bool:
-    return test in policy.points and (policy.mode == "real" or not check.is_real)
+    is_graded_mode = policy.mode == "real" or not check.is_real  # a grading in virtual time uses no real threads
+    return test in policy.points and is_graded_mode
 
 
 def _share(policy: Policy, results: Results, test: str) -> float | None:

@@ -60,7 +60,9 @@ class LiveView:
         self.update()
         if not self.listing.mistakes:
             self._show_rows(ended_only=False)
-        for mistake in [] if self.is_full else self.listing.mistakes:
+        if self.is_full:  # the update has shown the last mistake that -x or --maxfail allows
+            return
+        for mistake in self.listing.mistakes:
             shown = self._shown_rows.get(mistake.number, ())
             if self.listing.has_better_report(mistake):
                 self._show(mistake, ", with more evidence")
@@ -87,7 +89,9 @@ class LiveView:
     def _show_rows(self, *, ended_only: bool) -> None:
         for key, items in list(self._rows.items()):
             states = {item.state for item in items}
-            if not ended_only or None not in states or ("FAILED" in states and not self.runner.has_work(items)):
+            is_open = ended_only and None in states
+            has_ended_at_failure = is_open and "FAILED" in states and not self.runner.has_work(items)
+            if not is_open or has_ended_at_failure:
                 del self._rows[key]
                 self.write(_line_of_row(items, has_mistakes=bool(self.runner.results.entries)))
 

@@ -146,7 +146,9 @@ class ResultStore:
         """
         problems = [each for each in self._retired if each.version == version and context not in self._retired[each]]
         for result in self._results:
-            if result.is_problem and (result.solution == solution or (version and result.version == version)):
+            is_of_version = version and result.version == version
+            is_own = result.solution == solution or is_of_version
+            if result.is_problem and is_own:
                 problems.append(result)
         return problems[::-1]
 

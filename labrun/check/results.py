@@ -184,7 +184,9 @@ class Results:
         if not item.written:
             return "passed" if item.number < self._passes[item.check.name, item.test] else None
         is_reached = self._written.get((item.test, item.written), {}).get("")
-        return None if is_reached is None else "passed" if is_reached else "not reached"
+        if is_reached is None:  # the scenario has not run
+            return None
+        return "passed" if is_reached else "not reached"
 
     def passed_cases(self, item: Item) -> list[str]:
         """Return the situations of a written scenario's cases that have passed."""
@@ -232,8 +234,12 @@ class Results:
         entries, reached = [], self.reached(parts)
         for part in parts:
             for place, entry in enumerate(self.entries_in(part)):
-                if entry in shown or (part in reached and not (place and self.is_unwritten(part))):
+                if entry in shown:
                     entries.append(entry)
+                elif part in reached:
+                    is_surplus = place > 0 and self.is_unwritten(part)
+                    if not is_surplus:
+                        entries.append(entry)
         return by_mistake(entries)
 
 
