@@ -217,7 +217,9 @@ def _shown_commits(instance: RaftInstance) -> list[tuple[int, j.OfServer]]:
     if history.has_sent_a_commit:
         return [(call.commit, call.sent) for call in instance.sent if call.commit > 0]
     applied = history.servers[instance.me].applied_in(instance.owner.incarnation)
-    return [(put.index, put) for put in applied[-1:] if put.time < instance.end]
+    if applied and applied[-1].time < instance.end:
+        return [(applied[-1].index, applied[-1])]
+    return []
 
 
 # --- matchIndex ---

@@ -365,7 +365,9 @@ class Reading:
         for name, doubt in self._doubts.items():
             yield f"{_not_checked([name])}, because {doubt}"
 
-        for name, mismatch in self._disagreeing.items() if names_fields else ():
+        if not names_fields:
+            return
+        for name, mismatch in self._disagreeing.items():
             field = ".".join(as_written(attribute) for attribute in self._candidates[name][0])
             if mismatch is None:
                 reason = f"the lab cannot read your field {field}"

@@ -79,7 +79,8 @@ def _may_have_buffered_a_request(server: RaftInstance, change: Change, new: Log)
     for call in server.received:
         has_arrived = call.began is not None and call.began.number <= change.origin.event
         is_refused_in_this_term = call.term == server.term.after(change) and not call.reply.success
-        if has_arrived and is_refused_in_this_term and call.entries and call.last == new.last:
+        has_last_entry = call.entries and call.last == new.last
+        if has_arrived and is_refused_in_this_term and has_last_entry:
             return True
     return False
 

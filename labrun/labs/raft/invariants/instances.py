@@ -147,7 +147,9 @@ class RaftInstance:
             return
         if not call.replied:
             return  # unless its reply has left, a handler may have run in an older incarnation
-        if call.began and call.ended and self._is_own(call.began) and self._is_own(call.ended):
+        if not call.began or not call.ended:
+            return
+        if self._is_own(call.began) and self._is_own(call.ended):
             self.handled.append(Exchange(call, call.began, call.ended))
 
     def _is_own(self, event: j.OfServer) -> bool:
@@ -384,7 +386,10 @@ class RaftInstance:
         for instance in self.all_instances:
             for edit in instance.log.edits:
                 old, new = edit.before, edit.after
-                if old and new and old.first == new.first and old.last < index and new.term(index) == term:
+                if not old or not new:
+                    continue
+                has_appended = old.first == new.first and old.last < index
+                if has_appended and new.term(index) == term:
                     return True
         return False
 
@@ -393,7 +398,8 @@ class RaftInstance:
         if index <= 0:
             return True
         terms = self.terms_of_entry(log, index)
-        return index <= log.last and (not terms or term in terms)
+        may_have_term = not terms or term in terms  # without `terms`, the entry's term is unknown
+        return index <= log.last and may_have_term
 
     def committed_term(self, index: int) -> int | None:
         """Return the term of the entry that was first applied at an index, if both a log and Start show that term."""

@@ -37,7 +37,8 @@ def only_the_leader_creates_entries(server: RaftInstance) -> Iterator[Finding]:
                 continue
             has_same_log = before in server.logs_in(term, server.event_after(change))
             has_just_left = server.term.at_time(change.time - SETTLING_TIME) <= term
-            if has_same_log and (has_just_left or not is_in_start):
+            may_be_late = has_just_left or not is_in_start  # the two cases above
+            if has_same_log and may_be_late:
                 continue
             circumstance = f"it was already in term {server.term.before(change)}"
         else:
@@ -89,7 +90,8 @@ def start_returns_its_entry(server: RaftInstance) -> Iterator[Finding]:
             continue
         change, term, _, log, _ = own[0]
         may_hide_entries = 0 < took.index < log.last and answers[took.index, took.term] == 1
-        if took.term == term and (took.index == log.last or may_hide_entries):
+        has_right_index = took.index == log.last or may_hide_entries
+        if took.term == term and has_right_index:
             continue
         if commands_differ(took.command, server.command_in(log, log.last)):
             continue

@@ -118,7 +118,8 @@ def entries_are_saved(server: RaftInstance) -> Iterator[Finding]:
     """
     uses: list[UseOfEntry] = []
     has_further_fields = any(exchange.call.reply.own for exchange in server.handled if exchange.call.entries)
-    if server.history.has_unexplained_successes or (has_further_fields and not server.history.put):
+    may_be_progress_reports = has_further_fields and not server.history.put
+    if server.history.has_unexplained_successes or may_be_progress_reports:
         # The replies have fields of unknown meaning. Only a commit shows that a leader took one for an acknowledgement.
         uses += _unsafe_commits_of_leaders(server)
     else:

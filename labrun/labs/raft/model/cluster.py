@@ -115,7 +115,9 @@ class RaftCall(Call, kw_only=True):
     @property
     def asks_for_vote(self) -> bool:
         """Whether this is likely to be a real RequestVote: it sets no field that may mark a PreVote."""
-        return self.kind == "vote" or (self.method.kind == "vote" and not self.args.says_more)
+        if self.kind == "vote":
+            return True
+        return self.method.kind == "vote" and not self.args.says_more
 
     @property
     def is_unreadable(self) -> bool:
@@ -275,10 +277,15 @@ class ClusterModel(TrialModel[RaftCall, RaftServer]):
 
     def see_delivered(self, e: j.Delivered) -> RaftCall | None:
         call = super().see_delivered(e)
-        if call and (term := call.reply.term) and term > 0 and term not in self.first_seen:
-            self.first_seen[term] = e.number
-        if call and call.known_kind == "vote" and (call.reply.votegranted is not False or call.reply.says_more):
-            self.votes[call.sent.server, call.term].append(VoteReply(call.sent.to, e.number))
+        if not call:
+            return call
+        term = call.reply.term
+        if term and term > 0:
+            self.first_seen.setdefault(term, e.number)
+        if call.known_kind == "vote":
+            is_plain_refusal = call.reply.votegranted is False and not call.reply.says_more
+            if not is_plain_refusal:
+                self.votes[call.sent.server, call.term].append(VoteReply(call.sent.to, e.number))
         return call
 
     def see_said(self, e: j.Said) -> None:

@@ -178,7 +178,10 @@ class _Method(ABC):
 
     def without_bool(self, name: str) -> Exchanges | None:
         """Return the method's exchanges if their terms are known, and no bool is the paper's field `name`."""
-        if self.replies.has(name, bool) or not (self.has_term() and self.replies.has("term")):
+        if self.replies.has(name, bool):
+            return None
+        are_terms_known = self.has_term() and self.replies.has("term")
+        if not are_terms_known:
             return None
         request = self.calls[0].sent.request
         args = Fields(class_of_args(request), self.kind, self.args.found)
@@ -445,7 +448,12 @@ def _guess_kinds(kinds: dict[str, str], facts: _Facts) -> dict[str, str]:
         if kinds[method] == "other":
             request = facts.calls[method][0].sent.request
             sent = Fields(class_of_args(request), "other").decode(request.args).sent or {}
-            guessed[method] = "vote" if place == 0 else "install" if bytes in map(type, sent.values()) else "append"
+            if place == 0:  # an election comes before any other RPC
+                guessed[method] = "vote"
+            elif bytes in map(type, sent.values()):  # the snapshot
+                guessed[method] = "install"
+            else:
+                guessed[method] = "append"
     taken = list((kinds | guessed).values())
     return guessed if all(taken.count(kind) == 1 for kind in guessed.values()) else {}
 

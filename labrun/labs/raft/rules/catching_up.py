@@ -82,10 +82,15 @@ class CatchingUp:
         A refusal alone does not tell: some handlers refuse all heartbeats, or an index inside their snapshot.
         """
         server, previous = call.sent.to, call.args.prevlogindex or 0
-        if not self._logs.trusts_indices or self._cluster.calls_other_methods or call.args.says_more:
+        if not self._logs.trusts_indices:
             return 0
-        if (reply.term or call.term) != call.term or server == leader.server or self._may_have[server] == math.inf:
-            return 0
+        if self._cluster.calls_other_methods or call.args.says_more:
+            return 0  # entries may travel unseen, in an RPC or a field of their own
+        is_in_other_term = (reply.term or call.term) != call.term
+        if is_in_other_term or server == leader.server:
+            return 0  # the receiver is not this leader's follower
+        if self._may_have[server] == math.inf:
+            return 0  # it may have any entry
         if reply.success is False and previous > self._cluster.snapshot_of[server]:
             is_unapplied = self._applying.covered(server) < min(previous, call.args.leadercommit or 0)
             if is_unapplied or self._may_have[server] < previous:
@@ -96,12 +101,14 @@ class CatchingUp:
     def _may_wait_for_calls(self, series: _Series, heartbeat: RaftCall) -> bool:
         """Whether the leader is sending entries to this follower, or has not ended the round of the first heartbeat."""
         for call in self._cluster.open_calls.values():
-            if call.leader is heartbeat.leader:
-                if call.sent.to == heartbeat.sent.to and (call.args.entries != [] or call.is_unreadable):
+            if call.leader is not heartbeat.leader:
+                continue
+            if call.sent.to == heartbeat.sent.to:
+                may_bring_entries = call.args.entries != [] or call.is_unreadable
+                if may_bring_entries:
                     return True
-                if (
-                    abs(call.sent.time - series.first.time) <= MAX_ROUND
-                    and heartbeat.sent.time > call.sent.time + MAX_REPLY_TIME
-                ):
-                    return True
+            is_of_first_round = abs(call.sent.time - series.first.time) <= MAX_ROUND
+            is_overdue = heartbeat.sent.time > call.sent.time + MAX_REPLY_TIME
+            if is_of_first_round and is_overdue:
+                return True
         return False

@@ -59,7 +59,9 @@ class Commitment:
         """Note the entries that a reply to a leader may acknowledge."""
         args = call.args
         last = 0 if reply.success is False else args.last or args.lastincludedindex or 0
-        if reply.says_more and reply.success is False and self.trusts_successes and not self.unexplained:
+        is_detailed_refusal = reply.says_more and reply.success is False
+        are_successes_plain = self.trusts_successes and not self.unexplained
+        if is_detailed_refusal and are_successes_plain:
             last = (args.prevlogindex or 0) - 1  # a refusal may name an entry that the leader finds in its own log
         elif reply.says_more:  # it may tell of older entries, and of those from any request that has arrived
             last_of_older_terms = int(min(leader.first_of_term - 1, leader.last))

@@ -75,7 +75,8 @@ class Dispatcher:
                 f"{self._commitment.unexplained} in successful replies is unknown; --inspect and --check look at the "
                 "saved logs instead"
             )
-        if has_log and self._logs.trusts_indices is None and self._logs.has_entries and self.methods.can_read_logs():
+        are_indices_unconfirmed = has_log and self._logs.trusts_indices is None
+        if are_indices_unconfirmed and self._logs.has_entries and self.methods.can_read_logs():
             reasons.append(f"not checked: {OTHER_INDICES}")
         return reasons
 
@@ -187,9 +188,10 @@ class Dispatcher:
             self._logs.see_append(args, fields, leader, e)
         if not args.entries:
             self._traffic.see_heartbeat(args, e)
-        if args.last is None:
+        if args.last is None or args.leadercommit is None:
             return
-        if args.leadercommit is not None and (is_new or (args.leadercommit and not self._commitment.trusts_successes)):
+        may_confirm_successes = args.leadercommit and not self._commitment.trusts_successes
+        if is_new or may_confirm_successes:
             self._commitment.check_commit(leader, args.leadercommit, args.last, e)
 
     def _see_began(self, e: j.Began) -> None:
@@ -213,15 +215,18 @@ class Dispatcher:
         """Only warnings look at replies that may never be delivered, and only at those of live instances."""
         self.bytes += len(e.reply or b"")
         call = self.cluster.see_ended(e)
-        if call and call.began and e.reply and call.term and self.cluster.is_live(call.began):
-            reply = call.reply
-            self._terms.see_handled(call, call.began, reply, e)
-            self._timers.see_handled(call, call.began, reply)
-            if call.known_kind == "append" and reply.success:
-                self._applying.see_success(call, call.began)
-                if call.args.entries:
-                    self._acknowledged.see_success(call, call.began)
-                    self._storage.see_success(call.last, call.began)
+        if not (call and call.began and e.reply):  # no handler has replied
+            return
+        if not call.term or not self.cluster.is_live(call.began):
+            return
+        reply = call.reply
+        self._terms.see_handled(call, call.began, reply, e)
+        self._timers.see_handled(call, call.began, reply)
+        if call.known_kind == "append" and reply.success:
+            self._applying.see_success(call, call.began)
+            if call.args.entries:
+                self._acknowledged.see_success(call, call.began)
+                self._storage.see_success(call.last, call.began)
 
     def _see_lost(self, e: j.Lost) -> None:
         if call := self.cluster.see_lost(e):
@@ -274,11 +279,8 @@ class Dispatcher:
     ) -> None:
         self._acknowledged.see_reply(call, began, reply, e)
         last = call.args.last
-        if (
-            reply.success
-            and not (reply.says_more or call.args.entries)
-            and last == leader.acknowledged.get(began.server, 0)
-        ):
+        is_plain_success = reply.success and not reply.says_more
+        if is_plain_success and not call.args.entries and last == leader.acknowledged.get(began.server, 0):
             return  # a heartbeat has confirmed what the leader knew
         self._commitment.see_reply(call, leader, reply, e)
         if not reply.success or last is None:

@@ -114,7 +114,9 @@ class Logs:
         self._check_completeness(leader.term, index, entry)
 
     def see_took(self, e: j.Took) -> None:
-        if not e.leads or e.index is None or e.term is None or not self._cluster.is_live(e):
+        if not e.leads or not self._cluster.is_live(e):  # no live leader has accepted the command
+            return
+        if e.index is None or e.term is None:  # Start has returned no numbers
             return
         self.starts[e.term, e.server][e.index] = e.command
         self.highest_index = max(self.highest_index, e.index)
@@ -146,7 +148,8 @@ class Logs:
         A command with fields does not count: a service may change the object that it shares with the log.
         """
         one, other = known.command, entry.command
-        if one == other or (one != one and other != other) or _have_fields(one, other):  # both may be NaN
+        are_both_nan = one != one and other != other
+        if one == other or are_both_nan or _have_fields(one, other):
             return
         e = entry.sent
         message = (

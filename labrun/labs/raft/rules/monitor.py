@@ -57,7 +57,9 @@ class Monitor:
     def _checked(self) -> Dispatcher:
         """Return the rules, after they have seen all events with the names that these events show."""
         methods, events = self._dispatcher.methods, self._events
-        if events and len(events) > self._examined and (methods.have_unknown_names or methods.vocabulary.recognised):
+        if not events or len(events) <= self._examined:  # there is nothing new
+            return self._dispatcher
+        if methods.have_unknown_names or methods.vocabulary.recognised:
             self._examined, recognised = len(events), recognise(events)
             if recognised != methods.vocabulary.recognised:
                 self._check_again(events, Vocabulary(recognised, conventions=methods.vocabulary.conventions))

@@ -43,13 +43,14 @@ class Terms:
     def see_reply(self, call: RaftCall, began: j.Began, reply: RaftMessage, e: j.Delivered) -> None:
         """Check a delivered reply to a request of the paper."""
         term = reply.term if reply.term and reply.term > 0 else 0
-        if term > call.term and (reply.votegranted or reply.success):
+        has_agreed = reply.votegranted or reply.success
+        if term > call.term and has_agreed:
             self._check_refusal(call, began, term)
-        if term <= call.term and not (reply.votegranted or reply.success):
+        if term <= call.term and not has_agreed:
             self._see_refusal(call, began, reply, e)
         if not term and call.newer_term:
             self._see_missing_term(call, e)
-        elif term != call.term or reply.votegranted or reply.success:  # a refusal may repeat the request's term
+        elif term != call.term or has_agreed:  # a refusal may repeat the request's term
             self._see_reply_term(call, began, term, e)
         if call.known_kind == "vote" and self._cluster.is_live(e):
             first = self._first_replies.get(e.server)
@@ -73,7 +74,8 @@ class Terms:
             self._findings.report("older term", message, earlier, e)
         if term > before:
             self._terms[server] = term, e
-        if (term > before or server not in self._shown) and self._cluster.is_live(began):
+        is_news = term > before or server not in self._shown
+        if is_news and self._cluster.is_live(began):
             self._see_own_term(server, term, e)
         # A leader may ignore replies to requests from before its election.
         if term > call.term > 0 and call.known_kind != "vote" and call.term == self._cluster.term_sent[e.server]:
@@ -98,7 +100,9 @@ class Terms:
         A handler may fill in its reply before it adopts the term, so only a later reply counts. Requests for votes do
         not count, because a server that has a leader may ignore them (section 6).
         """
-        if call.leader is None or not 0 < (reply.term or 0) < call.term or (reply.says_more and not reply.success):
+        has_older_term = 0 < (reply.term or 0) < call.term
+        is_detailed_refusal = reply.says_more and not reply.success  # a further field may have the term
+        if call.leader is None or not has_older_term or is_detailed_refusal:
             return
         first = self._unadopted.setdefault((e.server, e.incarnation, call.term), e)
         if began.time >= first.time + REACTION_TIME:
@@ -121,7 +125,8 @@ class Terms:
         call, newer, reply = self._first_replies[e.server]
         is_prompt = reply.time <= call.sent.time + MAX_REPLY_TIME
         has_had_time = e.time >= self._last_call_ended[e.server] + REACTION_TIME
-        if call.term < term < newer and is_prompt and has_had_time and not self._cluster.is_calling(e):
+        should_know_newer = is_prompt and has_had_time
+        if call.term < term < newer and should_know_newer and not self._cluster.is_calling(e):
             text = (
                 f"server {e.server} asked for votes in term {term} at {time_of(e)}, though server {call.sent.to} had "
                 f"answered it with term {newer} at {time_of(reply)}; adopt the newer term of every reply (Figure 2, "
@@ -156,7 +161,8 @@ class Terms:
             return
         may_have_term = any(type(value) is dict or (type(value) is int and value >= term) for value in reply.own)
         has_waited = call.ended is None or call.ended.time > began.time + MAX_REPLY_TIME
-        if reply.term is not None and not (may_have_term or call.args.says_more or has_waited):
+        is_excused = may_have_term or call.args.says_more or has_waited
+        if reply.term is not None and not is_excused:
             text = (
                 f"server {began.server} was in term {term} at {time_of(since)}, and refused a "
                 f"{call.sent.request.method} of term {call.term} with Term {reply.term} at {time_of(began)}"

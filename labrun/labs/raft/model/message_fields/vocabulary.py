@@ -39,7 +39,9 @@ class Method:
         args = self.args
         if self.kind == "other":
             return self.is_unknown
-        if args.kind != self.kind or (args.has("entries") and (args.entry is None or args.entry.missing)):
+        if args.kind != self.kind:
+            return True
+        if args.has("entries") and (args.entry is None or args.entry.missing):  # the lab cannot read an entry
             return True
         if self.reply.has_unread_status:
             return True
@@ -88,8 +90,10 @@ def likely_kind(method: str, cls: type) -> str:
         for word, kind in (("vote", "vote"), ("snapshot", "install"), ("append", "append"), ("log", "append")):
             if word in words:
                 return kind
-    if meanings & {"entries", "prevlogindex"} or "list" in types or "tuple" in types or "sequence" in types:
+    has_sequence = any(name in types for name in ("list", "tuple", "sequence"))
+    if meanings & {"entries", "prevlogindex"} or has_sequence:
         return "append"
     if "lastincludedindex" in meanings or "bytes" in types:
         return "install"
-    return "vote" if "candidateid" in meanings or (len(fields) == 4 and not types) else "other"
+    has_four_integers = len(fields) == 4 and not types  # as the paper's RequestVote has
+    return "vote" if "candidateid" in meanings or has_four_integers else "other"
