@@ -122,8 +122,11 @@ class RaftNarrator(Narrator[RaftCall]):
     def _can_read_votes(self, calls: Sequence[RaftCall]) -> bool:
         """Whether each reply is clearly a vote or a refusal, and no other method may have brought votes."""
         for call in calls:
-            is_clear = call.reply.votegranted or (call.reply.votegranted is False and not call.reply.says_more)
-            if call.known_kind != "vote" or (call.delivered and not is_clear):
+            if call.known_kind != "vote":
+                return False
+            is_plain_refusal = call.reply.votegranted is False and not call.reply.says_more
+            is_clear = call.reply.votegranted or is_plain_refusal
+            if call.delivered and not is_clear:
                 return False
         return not self._history.calls_other_methods
 
@@ -209,7 +212,10 @@ class _Story:
     def _see_ended(self, e: j.Ended) -> str:
         call = self._calls.get(e.call)
         roles = self._roles_of(call.began or e) if call else None
-        if not call or roles is None or e.reply is None or (call.method.kind == "vote" and not call.asks_for_vote):
+        if not call or roles is None or e.reply is None:
+            return ""
+        may_be_prevote = call.method.kind == "vote" and not call.asks_for_vote
+        if may_be_prevote:
             return ""
         sender, term = call.sent.server, call.term
         roles.replies(e.time, call)

@@ -417,5 +417,9 @@ def _similarity(call: ClerkCall, command: str) -> float:
     values = [_words(value) for value in fields_of(call.args).values() if not isinstance(value, list | tuple)]
     if not values:
         return MIN_SIMILARITY if _words(call.operation.kind) in command else 0.0
-    found = sum(value in command or (len(value) > 20 and value[:20] in command) for value in values)
+    found = 0
+    for value in values:
+        has_beginning = len(value) > 20 and value[:20] in command
+        if value in command or has_beginning:
+            found += 1
     return found / len(values)

@@ -30,7 +30,10 @@ def different_commands(trial: RaftModel) -> Iterator[Finding]:
 
     def differ(one: j.Applied, other: j.Applied) -> bool:
         texts = {repr(one.command), repr(other.command)}
-        return len(texts) == 2 and (texts <= started or not are_equal(one.command, other.command))
+        if len(texts) == 1:
+            return False
+        are_of_two_starts = texts <= started
+        return are_of_two_starts or not are_equal(one.command, other.command)
 
     for _, by_server in sorted(trial.put.items()):
         first, *others = by_server.values()
@@ -111,7 +114,8 @@ def applied_out_of_order(trial: RaftModel) -> Iterator[Finding]:
                 # entry is wrong only if it has made the test fail.
                 has_failed_test = _has_rejected_message(trial) and put.time > trial.end - REACTION_TIME
                 is_overtaken = has_failed_test and max(ends, default=0) >= put.index
-                if allowed_indices and (put.index not in allowed_indices or is_overtaken):
+                is_out_of_order = put.index not in allowed_indices or is_overtaken
+                if allowed_indices and is_out_of_order:
                     gap = _describe_gap(trial, put, max({previous_index} | ends), sorted(restored_ends))
                     gap = replace(gap, events=_with_predecessor(trial, put), variables=("applied", "base", "commit"))
                     yield _with_putting_threads(gap, trial)
@@ -306,7 +310,9 @@ def _last_saver(trial: RaftModel, put: j.Applied) -> Line | None:
     saves = [saved for saved in trial.servers[put.server].saves if saved.incarnation < put.incarnation]
     first = next((saved for saved in saves if saved.snapshot == saves[-1].snapshot), None)
     for call, began in trial.received("install"):
-        if first and began.server == put.server and call.ended and began.number < first.number < call.ended.number:
+        is_handled_by_server = began.server == put.server
+        has_saved_meanwhile = first and call.ended and began.number < first.number < call.ended.number
+        if is_handled_by_server and has_saved_meanwhile:
             return trial.places.handler("install")
     return trial.source.head("Snapshot")
 
@@ -363,7 +369,8 @@ def _snapshot_received(trial: RaftModel, put: j.OfServer, index: int) -> j.Began
     for call, began in trial.received("install"):
         is_own = (began.server, began.incarnation) == (put.server, put.incarnation)
         is_refused = (call.reply.term or 0) > call.term
-        if is_own and not is_refused and began.time <= put.time and call.args.lastincludedindex == index:
+        was_accepted = is_own and not is_refused and began.time <= put.time
+        if was_accepted and call.args.lastincludedindex == index:
             return began
     return None
 
@@ -388,7 +395,9 @@ def snapshot_not_saved(trial: RaftModel) -> Iterator[Finding]:
         for before, saved in itertools.pairwise(known.saves):
             late = never and returned and saved.time > made.time + REACTION_TIME
             discards = saved.number > made.number and 2 * saved.state < before.state
-            if saved.snapshot not in sizes and (late or discards or before.snapshot in sizes):
+            follows_correct_save = before.snapshot in sizes
+            should_have_snapshot = late or discards or follows_correct_save
+            if should_have_snapshot and saved.snapshot not in sizes:
                 yield Finding(
                     f"server {server} was given a snapshot of {made.size} bytes at {time_of(made)}, and saved one of "
                     f"{saved.snapshot} bytes at {time_of(saved)}",

@@ -130,7 +130,8 @@ def leads(phase: LastPhase) -> Iterator[Finding]:
     won = _won_elections(phase)
     newer = [requests for requests in won if requests[0].term > phase.term]
     # An old leader that hears nobody may still send. One unused majority can be chance.
-    if leader is None or (len(newer) > 1 and all(term <= phase.term for _, _, term in trial.leaders)):
+    has_unused_majorities = len(newer) > 1 and all(term <= phase.term for _, _, term in trial.leaders)
+    if leader is None or has_unused_majorities:
         requests = won[-1]
         server, granted = requests[0].sent.server, [call for call in requests if call.yes]
         if (server, requests[0].sent.incarnation, requests[0].term) in trial.leaders:  # its requests reached nobody

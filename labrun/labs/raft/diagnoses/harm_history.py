@@ -72,7 +72,11 @@ def _of_two_commands(trial: RaftModel, first: j.Applied, second: j.Applied) -> H
     cells = []
     for turn, logs_then in zip(turns, logs, strict=True):
         leader = turn[0].event.server if any(act.led_term for act in turn) else None
-        cells.append([_cell(logs_then.get(server), indices) + "*" * (server == leader) for server in trial.numbers])
+        row = []
+        for server in trial.numbers:
+            mark = "*" if server == leader else ""
+            row.append(_cell(logs_then.get(server), indices) + mark)
+        cells.append(row)
     heading = [f"server {trial.numbers[0]}", *map(str, trial.numbers[1:])]
     which = f"from index {index} on" if len(indices) > 1 else f"at index {index}"
     return _history(f"how it came about: the terms in each log {which} (* leads)", turns, cells, heading)
@@ -125,7 +129,8 @@ def _turns(trial: RaftModel, acts: Sequence[_Act], end: j.Event) -> list[list[_A
             continue
         last_turn = turns[-1] if turns else []
         goes_on = _servers_of(last_turn) == {act.event.server} and not _are_restarts([act])  # which may lose entries
-        if goes_on or (last_turn and _are_restarts([*last_turn, act])):
+        is_further_restart = last_turn and _are_restarts([*last_turn, act])
+        if goes_on or is_further_restart:
             last_turn.append(act)
         elif act in acts or _are_restarts([act]):  # other faults matter only to the server that has acted
             turns.append([act])
@@ -155,8 +160,10 @@ def _faults(trial: RaftModel) -> Iterator[_Act]:
 
 def _logs_after(trial: RaftModel, event: j.Event) -> dict[int, Log | str]:
     """Return the log of each server at an event, or "down". Return {} if the lab has not recognised the logs."""
+    if not trial.reading:
+        return {}
     logs: dict[int, Log | str] = {}
-    for instance in trial.reading.instances if trial.reading else ():
+    for instance in trial.reading.instances:
         is_restart = isinstance(event, j.Start) and trial.state and trial.state.owner_of(event) == instance.owner
         if instance.start_time > event.time and not is_restart:
             continue

@@ -43,9 +43,8 @@ def replicates(phase: LastPhase) -> Iterator[Finding]:
     """For each follower: the entries or a snapshot are sent, and accepted."""
     for peer, calls in phase.links.items():
         answered = [call for call in calls if call.delivered]
-        if not (phase.trial.accepted and answered) or _has_acknowledged(answered, phase.wanted):
-            continue
-        if not _may_have_acknowledged(phase, answered[-1]):
+        has_failed_to_replicate = phase.trial.accepted and answered and not _has_acknowledged(answered, phase.wanted)
+        if has_failed_to_replicate and not _may_have_acknowledged(phase, answered[-1]):
             yield _why_behind(phase, peer, answered[-1])
 
 
@@ -287,7 +286,8 @@ def _doubts_about_commit(phase: LastPhase, leader: Owner, followers: list[int]) 
 def has_entry_of_its_term(phase: LastPhase) -> Iterator[Finding]:
     trial, newest = phase.trial, phase.newest
     is_readable = trial.counts_from_one() and trial.has_field("append", "leadercommit")
-    if newest and is_readable and newest.commit < newest.last and all(e.term != phase.term for e in trial.accepted):
+    has_uncommitted_entries = newest and is_readable and newest.commit < newest.last
+    if newest and has_uncommitted_entries and all(e.term != phase.term for e in trial.accepted):
         yield Finding(
             f"server {newest.sent.server}, leader of term {phase.term}, may not commit the entries up to {newest.last} "
             "before an entry of its own term (section 5.4.2), and has none",
@@ -300,7 +300,9 @@ def has_entry_of_its_term(phase: LastPhase) -> Iterator[Finding]:
 def applies(phase: LastPhase) -> Iterator[Finding]:
     trial, index = phase.trial, phase.wanted
     behind = [server for server in phase.servers if phase.applied(server) < index]
-    if not (behind and phase.leader and phase.newest) or phase.newest.commit < index:
+    if not behind or not phase.leader:
+        return
+    if not phase.newest or phase.newest.commit < index:  # no request shows that the entry is committed
         return
     owner = phase.leader if phase.leader.server in behind else phase.servers[behind[0]]
     last = phase.applied(owner.server)

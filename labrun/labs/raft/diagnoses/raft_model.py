@@ -101,7 +101,8 @@ class RaftModel(History, ExaminedModel[RaftCall, RaftServer]):
         if self.evidence.has_stalls:  # late messages can disagree with the right field
             return misreadings
         has_broken_rule = any(finding.certainty == "proved" for finding in self.evidence.of_rules)
-        is_disturbed = self.reading.has_disagreeing_field and (has_broken_rule or wrong_steps)
+        has_other_mistake = has_broken_rule or wrong_steps
+        is_disturbed = self.reading.has_disagreeing_field and has_other_mistake
         return [*misreadings, *self.reading.unchecked(names_fields=not is_disturbed)]
 
     def field(self, variable: str) -> Variable:

@@ -94,7 +94,8 @@ class StageFacts:
         term = self._variables["term"]
         # Functions that change the term make followers and candidates, unless they also count the votes
         others = {line.function for line in self._state.code.writers(term)} if term else set()
-        others -= {line.function for line in self._trial.places.after_call("vote")[:1]}
+        if counting := self._trial.places.after_call("vote"):
+            others.discard(counting[0].function)
         role = self._variables["role"]
         return islice(why_unchanged(self._state, winner, role, since, until, self._handlers | others), 3)
 

@@ -90,7 +90,8 @@ def untrimmed_log(trial: RaftModel) -> Iterator[Finding]:
     if trial.evidence.failure != "log too large" or not saves:
         return
     saved = max(saves, key=lambda saved: saved.state)
-    for made in trial.servers[saved.server].made_snapshots[-1:]:
+    if snapshots := trial.servers[saved.server].made_snapshots:
+        made = snapshots[-1]
         yield Finding(
             f"the service of server {saved.server} called Snapshot with index {made.index} at {time_of(made)}, and the "
             f"saved state has {saved.state} bytes",

@@ -45,7 +45,9 @@ def slow_handlers(trial: RaftModel) -> Iterator[Finding]:
 @detects("Snapshot does not return", SYMPTOM, explains=(STAGE,))
 def snapshot_hangs(trial: RaftModel) -> Iterator[Finding]:
     """When the test failed, the service had long waited in its call of Snapshot or CondInstallSnapshot."""
-    for thread in trial.evidence.threads if has_stalled(trial) else ():
+    if not has_stalled(trial):
+        return
+    for thread in trial.evidence.threads:
         own = [place for place in thread.stack if trial.source.has_file(place.file)]
         function = own[-1].function.rpartition(".")[2] if own else ""
         if thread.server is None or function not in ("Snapshot", "CondInstallSnapshot"):

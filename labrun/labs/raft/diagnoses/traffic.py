@@ -149,11 +149,17 @@ def _purposes(trial: RaftModel, calls: Iterable[RaftCall]) -> Iterator[tuple[Raf
         last = commit = 0
         refused: set[int | None] = set()  # values of PrevLogIndex
         for call in link:
+            has_new_entries = call.entries and call.last > last
             if call.previous in refused and call.reply.success is False:
                 yield call, REFUSALS
             # Each new leader must send a first heartbeat. If there are many of these, the elections are the surplus.
-            elif call is not link[0] and not (call.entries and call.last > last):
-                yield call, ANNOUNCEMENTS if call.commit > commit else REPETITIONS if call.entries else HEARTBEATS
+            elif call is not link[0] and not has_new_entries:
+                if call.commit > commit:
+                    yield call, ANNOUNCEMENTS
+                elif call.entries:
+                    yield call, REPETITIONS
+                else:
+                    yield call, HEARTBEATS
             if call.reply.success is False:
                 refused.add(call.previous)
             last, commit = max(last, call.last), max(commit, call.commit)

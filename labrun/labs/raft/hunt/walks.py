@@ -77,7 +77,9 @@ class RaftWalks(Walks):
         """A majority that lacks a committed entry replaces it. A restart first loses whatever is not saved."""
         servers = next(n for n in set(SERVERS) if lines[0] == self.make_config(n))
         crash = [step("crash", *range(servers))] if self.has_crashes else []
-        for majority in itertools.combinations(range(servers), servers // 2 + 1) if self.has_commands else ():
+        if not self.has_commands:  # there is no entry to replace
+            return
+        for majority in itertools.combinations(range(servers), servers // 2 + 1):
             yield *crash, step("check_majority", *majority)
 
     def simpler(self, lines: Lines) -> Iterator[Lines]:

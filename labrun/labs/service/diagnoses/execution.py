@@ -80,7 +80,8 @@ class Execution:
         state = self._state
         for change in self.changes:
             decision = state.decision_behind(change)
-            is_of_handler = Key(self.index) in change.path[:2] or (is_opaque(change.old) and is_opaque(change.new))
+            is_opaque_change = is_opaque(change.old) and is_opaque(change.new)
+            is_of_handler = Key(self.index) in change.path[:2] or is_opaque_change
             if decision and isinstance(change.path[-1], Key) and not is_of_handler:
                 return [state.decided(decision, f"received entry {self.index}; "), state.fact(change)]
         return self.why_without_effect()
@@ -91,9 +92,11 @@ class Execution:
         In `kind == "A" and n == self.n`, an entry of another kind gets no further than the first operand.
         """
         state = self._state
-        loop = {each.line.function for each in self.decisions[:1]}
         about_fields = [each for each in self.decisions if state.code.variables_read(each.line)]
-        inner = [each for each in about_fields if each.line.function not in loop] or about_fields
+        if not about_fields:
+            return []
+        loop = self.decisions[0].line.function
+        inner = [each for each in about_fields if each.line.function != loop] or about_fields
         for decision in inner:
             if state.code.leaves(decision.line):
                 has_turned_away = decision.outcome
@@ -101,7 +104,7 @@ class Execution:
                 has_turned_away = not decision.outcome and len(decision.operands) > 1
             if has_turned_away:
                 return list(islice(state.with_inputs(decision, f"received entry {self.index}; "), 2))
-        return [state.decided(each, f"received entry {self.index}; ") for each in inner[:1]]
+        return [state.decided(inner[0], f"received entry {self.index}; ")]
 
     def why_not_remembered(self) -> Iterator[Fact]:
         """If the service has executed the entry, say why the fields that let it pass have remained as they were.

@@ -48,7 +48,8 @@ def changed_by_another_thread(service: ServiceIndex, result: WrongResult | None,
 def _changes_outside_the_log(service: ServiceIndex) -> Iterator[Change]:
     """Yield other threads' changes of a field in which the reader of applyCh keeps data, or that a snapshot has."""
     trial, state = service.trial, service.trial.state
-    if state is None or not (trial.evidence.is_hang or trial.evidence.failure == "wrong result"):
+    has_fitting_failure = trial.evidence.is_hang or trial.evidence.failure == "wrong result"
+    if state is None or not has_fitting_failure:
         return
     readers = {receipt.origin.ident for receipt in receipts_in(state.recording)}
     changes = [each for each in state.in_order if each.owner.part != "server" and not each.owner.is_client]
@@ -59,7 +60,8 @@ def _changes_outside_the_log(service: ServiceIndex) -> Iterator[Change]:
     keys = {Key(operation.key) for operation in service.harness.history}
 
     def is_replicated(change: Change) -> bool:
-        return change.field in saved or (isinstance(change.new, str) and not keys.isdisjoint(change.path))
+        is_value_of_key = isinstance(change.new, str) and not keys.isdisjoint(change.path)
+        return change.field in saved or is_value_of_key
 
     fields = {change.field for change in changes if change.origin.ident in readers and is_replicated(change)}
     restoring = {line.function for name in ("Decode", "loads") for line in service.source.reads(name)}
@@ -91,8 +93,10 @@ def _suspects(service: ServiceIndex, changes: Sequence[Change], result: WrongRes
         items = {str(step.value) for step in change.path if isinstance(step, Key)}
         if change.time > failed.returned or other_keys & set(change.path) or harmless_ids & items:
             continue
-        if result and result.harm == "repeated" and items & clerk_ids(service, result.write) and _is_raised(change):
-            continue  # a higher number lets no old request pass
+        if result and result.harm == "repeated":
+            is_about_writer = items & clerk_ids(service, result.write)
+            if is_about_writer and _is_raised(change):
+                continue  # a higher number lets no old request pass
         yield change
 
 

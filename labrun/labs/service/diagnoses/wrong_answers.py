@@ -61,7 +61,9 @@ def _reader_lacked_value(result: WrongResult) -> bool:
         return False
     service = result.service_of(result.read)
     effects = effects_of(service, answer.server, result.write, answer.ended)
-    return bool(service.written_value(result.write)) and (not effects or bool(losses_in(effects)))
+    if not service.written_value(result.write):
+        return False
+    return not effects or bool(losses_in(effects))  # the server has never stored the value, or has lost it
 
 
 @detects("answers in a minority", SYMPTOM)
@@ -159,7 +161,10 @@ def _is_refusal(service: ServiceIndex, answer: ClerkCall) -> bool:
     if status == max(confirmations[-MAX_COMPARED:], key=confirmations.count, default=None):
         return False
     may_be_result = service.is_read(answer.operation) and bool(service.entries(answer.operation))  # such as ErrNoKey
-    return status in refusals or (bool(confirmations) and status not in confirmations and not may_be_result)
+    if status in refusals:  # a clerk has retried after such a reply
+        return True
+    is_new = bool(confirmations) and status not in confirmations
+    return is_new and not may_be_result
 
 
 def _differs_only_in_data(service: ServiceIndex, one: dict[str, Any], other: dict[str, Any]) -> bool:
@@ -286,11 +291,12 @@ def _woken_by_snapshot(service: ServiceIndex, entry: AcceptedEntry, snapshot_ind
     execution = Execution.at(service, entry.took.server, snapshot_index, of_snapshot=True)
     if state is None or execution is None:
         return []
-    installing = {change.origin.line.function for change in execution.changes[:1] if change.origin.line}
+    first_line = execution.changes[0].origin.line if execution.changes else None
+    installing = first_line.function if first_line else None
     for change in reversed(execution.changes):
         if Key(entry.index) in change.path:
             stack = change.origin.stack
-            depth = next((n for n, line in enumerate(stack) if line.function in installing), 0)
+            depth = next((n for n, line in enumerate(stack) if line.function == installing), 0)
             return [replace(state.fact(change), stack=stack[depth:])]
     return []
 

@@ -35,7 +35,8 @@ def confirmed_without_commit(situation: str, way: ShardWay, group: GroupModel) -
     if took is None or took.index is None:
         return None
     entry = group.service.log.get(took.index)
-    if (entry and entry.took is took) or _was_committed(call, group, took.index):
+    is_in_log = entry and entry.took is took
+    if is_in_log or _was_committed(call, group, took.index):
         return None
 
     server, method, reply = call.sent.to, call.sent.method_name, fields_of_reply(call)

@@ -72,7 +72,7 @@ def _missing_stages(trial: ShardedModel, way: ShardWay | None) -> Iterator[Findi
 
     hang = hangs[awaited]
     if way and not hang.is_kept_from_leader:  # otherwise nothing that the leader does could help this clerk
-        of_last_move = [awaited, *(move.old for move in way.moves[-1:])]
+        of_last_move = [awaited, way.moves[-1].old] if way.moves else [awaited]
         yield from _entries_that_wait({group: hangs[group] for group in of_last_move})
         if any(call.reply is not None for call in hang.calls):
             yield from StoppedShard(trial, way, hang, awaited).findings()

@@ -154,7 +154,9 @@ class HeldUpGroup:
     def _last_step_of_poller(self) -> list[Fact]:
         """If the poller has stopped asking, describe its wait, or else its last condition. Screen: poller-ends."""
         state, query = self._trial.state, self._last_query()
-        if state is None or query is None or not query.stack or not self._has_stopped_polling():
+        if state is None or query is None or not query.stack:  # the recording does not show the poller
+            return []
+        if not self._has_stopped_polling():
             return []
         for wait, until in state.recording.waits.for_signals.items():
             is_of_group = wait.owner is not None and wait.owner.server in self._group.numbers

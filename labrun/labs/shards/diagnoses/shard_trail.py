@@ -156,7 +156,8 @@ class ShardTrail:
             ending = f"{origin}, before configuration {departure.number} moved the shard"
             question = "does a group accept only the shard of the move for which it waits?"
             return describe_trail([*self._steps, accepted], question, suspects=[accepted], ending=ending)
-        if empty.sender is not self.holder or (self._has_travelled and empty.made < self._since):
+        was_sent_before_arrival = self._has_travelled and empty.made < self._since
+        if empty.sender is not self.holder or was_sent_before_arrival:
             return self._handed_over_before_arrival(empty, transfer)
         if stored and not self._has_travelled and empty.made < stored.time:
             storing = self._storing_step(stored)
@@ -268,7 +269,7 @@ class ShardTrail:
     def _serving(self) -> list[Line]:
         """Return the line that executes the clerks' writes, whose function decides whether a group serves a key."""
         effects = self._effects(self._confirming)
-        return [effect.change.origin.stack[0] for effect in effects[:1] if effect.change.origin.stack]
+        return list(effects[0].change.origin.stack[:1]) if effects else []
 
 
 def _earlier_origin(transfer: Transfer, move: Move) -> str:

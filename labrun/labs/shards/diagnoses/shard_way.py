@@ -165,9 +165,9 @@ class ShardWay:
         with_data = {_form_of(message) for message in self._messages if _has_data(message, keys)}
         transfers = []
         for message in self._messages:
-            is_transfer = _form_of(message) in with_data or (not with_data and _may_have_data(message))
-            lacks_value = write.value.encode() not in message.data
-            if message.time <= until and is_transfer and lacks_value and self.is_about_shard(message.call):
+            is_transfer = _form_of(message) in with_data if with_data else _may_have_data(message)
+            is_empty_transfer = is_transfer and write.value.encode() not in message.data
+            if is_empty_transfer and message.time <= until and self.is_about_shard(message.call):
                 transfers.append(message)
         return transfers
 
@@ -175,7 +175,8 @@ class ShardWay:
         """Return the last request about the shard that its new owner has accepted from the old one."""
         for message in reversed(self._messages):
             is_push = not message.is_reply and (message.sender, message.receiver) == (move.old, move.new)
-            if is_push and message.made >= move.time and self.is_about_shard(message.call) and not _is_refused(message):
+            is_of_this_move = is_push and message.made >= move.time and self.is_about_shard(message.call)
+            if is_of_this_move and not _is_refused(message):
                 return message
         return None
 
@@ -184,7 +185,8 @@ class ShardWay:
         of_shards = [value for name, value in request_fields(call.sent).items() if "shard" in name.lower()]
         named = [value for value in of_shards if isinstance(value, int | list | tuple | dict)]
         for value in named:
-            if value == self.shard or (not isinstance(value, int) and self.shard in value):
+            shards = [value] if isinstance(value, int) else value
+            if self.shard in shards:
                 return True
         return not named
 
