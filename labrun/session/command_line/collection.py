@@ -125,7 +125,9 @@ def unstarted_labs(config: pytest.Config) -> list[Lab]:
 def lab_of_named_scenario(config: pytest.Config) -> int:
     """Return the number of the lab that has a written scenario whose whole name is in -k, or 0. It imports nothing."""
     names = [word for word in _selecting_words(config.option.keyword) if word.count("_") >= 2]
-    for lab in LABS if names else ():
+    if not names:
+        return 0
+    for lab in LABS:
         folders = (HOME.joinpath(*package.split("."), "scenarios") for package in lab.tools_packages)
         source = "".join(_read(file) for folder in folders for file in folder.glob("*.py"))
         if any(re.search(rf"^(@.*|\))\ndef {name}\(", source, re.MULTILINE) for name in names):
@@ -191,7 +193,8 @@ def choose_paths(config: pytest.Config) -> list[str]:
     if any(file.parent == TESTS for file in files):
         return config.args
     has_tests = not all(map(is_saved_scenario, selected))
-    if (has_tests and _is_suite(config, files)) or not _asks_for_labs_tests(config, files, has_tests):
+    replaces_labs_tests = has_tests and _is_suite(config, files)
+    if replaces_labs_tests or not _asks_for_labs_tests(config, files, has_tests):
         return config.args
     if any(TESTS.is_relative_to(os.path.abspath(path)) for path in config.args):
         # The lab is installed below a path. pytest would drop its tests as a duplicate, or search the environment.
@@ -232,7 +235,11 @@ def is_part_selected(config: pytest.Config) -> bool:
         return True
     has_paths = config.args_source is config.ArgsSource.ARGS
     has_solution = any(is_chosen(config, piece) for piece in PIECES)
-    return not has_paths and (has_solution or any(_lab_files(config.args)) or not any(_test_files(config)))
+    if has_paths:
+        return False
+    if has_solution or any(_lab_files(config.args)):  # a student's folder
+        return True
+    return not any(_test_files(config))  # a folder without tests is no other project
 
 
 def _names_a_part(config: pytest.Config) -> bool:
@@ -249,7 +256,8 @@ def _test_files(config: pytest.Config) -> Iterator[Path]:
 def note_for_missing_lab_tests(config: pytest.Config, tests: Iterable[str]) -> str | None:
     """A line for a run in which `tests` have replaced the lab's, although the command line has not named them."""
     is_selective = config.args_source is config.ArgsSource.ARGS or config.option.keyword or get_option(config, "--hunt")
-    if is_selective or own_lab(config) or config.rootpath == HOME or str(TESTS) in config.args:
+    has_labs_tests = config.rootpath == HOME or str(TESTS) in config.args
+    if is_selective or own_lab(config) or has_labs_tests:
         return None
     of_lab = {name for part in PARTS for name in names_in_part(part)}
     if not of_lab.isdisjoint(tests):

@@ -238,7 +238,11 @@ def set_option(config: pytest.Config, option: str, value: object) -> None:
 def words_of(config: pytest.Config, option: str) -> list[str]:
     """The words of one of the lab's options on the command line; empty if it is missing."""
     value = get_option(config, option)
-    return [] if value is None else [option] if value is True else [option, str(value)]
+    if value is None:
+        return []
+    if value is True:  # a flag
+        return [option]
+    return [option, str(value)]
 
 
 def has_lab_options(config: pytest.Config) -> bool:

@@ -34,7 +34,8 @@ def repeat_command(config: pytest.Config, settings: Settings, trial: TrialId, ca
     if not settings.sim:  # it has no effect on real threads
         omitted.add("--schedule")
     words += [word for option in OPTIONS_OF_TRIAL if option not in omitted for word in words_of(config, option)]
-    if settings.sim and not (settings.hunt or get_settings(config).sim):  # a trial that fails like one on real threads
+    is_run_virtual = settings.hunt or get_settings(config).sim
+    if settings.sim and not is_run_virtual:  # a trial that fails like one on real threads
         words += ["--sim"]
     if not settings.hunt:  # which always fails for a broken rule
         words += _paper_words(config, cause)
@@ -107,7 +108,8 @@ def note_about_check(config: pytest.Config) -> str | None:
     solutions = s.solutions.of(s.lab)
     is_reference = all(map(solutions.is_reference, solutions))
     is_selective = config.args_source is config.ArgsSource.ARGS or config.option.keyword
-    if (is_reference and has_references()) or is_selective or config.get_verbosity() < 0:
+    tests_reference = is_reference and has_references()  # in a handout, the student's files are in its place
+    if tests_reference or is_selective or config.get_verbosity() < 0:
         return None
     parts = ["-m", config.option.markexpr] if config.option.markexpr else []
     untried = {

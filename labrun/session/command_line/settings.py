@@ -88,7 +88,9 @@ class Settings:
 
     @property
     def mode(self) -> Mode:
-        return "virtual" if self.sim else "isolated" if self.isolate else "real"
+        if self.sim:  # with or without isolated servers
+            return "virtual"
+        return "isolated" if self.isolate else "real"
 
     @property
     def how(self) -> str:
@@ -102,8 +104,9 @@ class Settings:
     def way(self) -> tuple[str, ...]:
         """The options with which --check repeats a failure of this run. It adds the rules, and has its own limits."""
         is_race = self.race_share is not None
+        is_sim_implied = is_race or self.hunt
         applies = {
-            "--sim": self.sim and not (is_race or self.hunt),
+            "--sim": self.sim and not is_sim_implied,
             "--race": is_race,
             f"--race-share={self.race_share}": is_race and self.race_share != RACE_SHARE,
             "--isolate": self.isolate,
@@ -194,7 +197,8 @@ def _read(config: pytest.Config) -> Settings:
     sim_check = bool(get_option(config, "--sim-check"))
     hunt = parse_amount(get_option(config, "--hunt")) if get_option(config, "--hunt") else None
     inspect = bool(get_option(config, "--inspect"))
-    sim = bool(get_option(config, "--sim")) or sim_check or inspect or race or hunt is not None
+    implies_sim = sim_check or inspect or race or hunt is not None
+    sim = bool(get_option(config, "--sim")) or implies_sim
     isolate = bool(get_option(config, "--isolate"))
     which_half = bool(get_option(config, "--which-half"))
     share = get_option(config, "--race-share")
@@ -230,7 +234,9 @@ def _read(config: pytest.Config) -> Settings:
             raise pytest.UsageError(message)
     if check := get_option(config, "--check"):
         _refuse_beside_check(config)
-    if watch and (isolate or not (sim or has_only_scenarios)):
+    is_virtual = sim or has_only_scenarios
+    can_record_fields = is_virtual and not isolate
+    if watch and not can_record_fields:
         _refuse_watch(config, is_isolated=isolate)
 
     seeds = read_seeds(config)

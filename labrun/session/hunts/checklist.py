@@ -54,7 +54,8 @@ class Checklist:
 
     def add(self, report: pytest.TestReport) -> None:
         entry = self._entries.get(report.nodeid)
-        if entry is None or (report.when != "call" and report.passed):
+        is_passed_setup_or_teardown = report.when != "call" and report.passed
+        if entry is None or is_passed_setup_or_teardown:
             return
         entry.coverage = details_of(report).coverage
         if report.skipped:
@@ -115,8 +116,9 @@ class Checklist:
                 part = key[0]
                 yield _title_of(part)
             yield _line_of_subject(key, entries)
-            for entry in entries if is_verbose else ():
-                yield from _lines_of_scenario(entry)
+            if is_verbose:
+                for entry in entries:
+                    yield from _lines_of_scenario(entry)
 
     def notes(self) -> Iterator[str]:
         """Yield sentences for the end of the output: what to do next, or what a pass has left out."""
@@ -142,8 +144,13 @@ def _line_of_subject(key: tuple[str, str, str], entries: list[_Entry]) -> Checkl
     states: Counter[State] = Counter(entry.state or "not run" for entry in entries)
     tried, cases = sum(entry.coverage.tried for entry in entries), sum(entry.coverage.cases for entry in entries)
     worst = next(state for state in STATES if states[state])
-    if entries[0].written is None:
-        result = f"{tried} passed" if worst == "passed" else f"one {worst}" if tried or worst != "not run" else worst
+    if entries[0].written is None:  # the walks
+        if worst == "passed":
+            result = f"{tried} passed"
+        elif worst == "not run" and not tried:
+            result = worst
+        else:
+            result = f"one {worst}"
         return line_of(part, name, states, result)
     has_cases_left = tried < cases and worst != "not run"
     return line_of(

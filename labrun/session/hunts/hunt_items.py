@@ -38,12 +38,13 @@ class HuntFile(pytest.File):
         covered: set[Subject] = set()
         for part in hunted_parts(self.config, lab):
             plan = hunts_of(lab)[part]
-            for written in () if WORKER in self.config.stash else plan.written.values():
-                is_named = any(path.endswith(f"::{written.name}[{part}]") for path in self.config.args)
-                if written.subject not in covered or is_named:
-                    item = self._item(f"{written.name}[{part}]", written.name, part, case=f"[{part}]")
-                    item.extra_keyword_matches.add(written.subject.name)
-                    yield item
+            if WORKER not in self.config.stash:
+                for written in plan.written.values():
+                    is_named = any(path.endswith(f"::{written.name}[{part}]") for path in self.config.args)
+                    if written.subject not in covered or is_named:
+                        item = self._item(f"{written.name}[{part}]", written.name, part, case=f"[{part}]")
+                        item.extra_keyword_matches.add(written.subject.name)
+                        yield item
             covered.update(plan.subjects)
             for k in range(workers if get_option(self.config, "--hunt") else 0):  # an editor lists no walks
                 name = f"{hunt_of(part)}[{id_of_trial(k)}]" if workers > 1 else hunt_of(part)

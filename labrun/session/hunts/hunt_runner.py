@@ -109,7 +109,8 @@ class HuntRunner(ItemRunner):
             with self.progress_line.showing(self._describe_progress), no_output(), untraced():
                 self.search()
         except KeyboardInterrupt:
-            if hunt.last and (self.settings.picture or self.settings.columns or self.settings.watch):
+            wants_view = self.settings.picture or self.settings.columns or self.settings.watch
+            if hunt.last and wants_view:
                 self.repeat_with_journal(hunt.last, Window())
             raise
         if hunt.found:
@@ -170,7 +171,8 @@ class HuntRunner(ItemRunner):
                 return True
             reasons.append(self._why_inconclusive(outcome))
             has_tried_enough = len(reasons) >= MIN_TRIES and time.monotonic() - began >= ENOUGH_SECONDS
-            if has_tried_enough or (scenario.name and not reasons[-1]):
+            has_reached_situation = scenario.name and not reasons[-1]
+            if has_tried_enough or has_reached_situation:
                 break
         self.why_inconclusive = reasons[0] if all(reasons) else ""
         return False

@@ -132,6 +132,11 @@ class UserHunt(HuntRunner):
 
     # --- the visible run ---
 
+    def _wants_to_see_run(self) -> bool:
+        """Whether the user has asked for the fields, the picture or the solution's prints."""
+        shows_prints = self.item.config.getoption("capture", "") == "no"
+        return bool(self.settings.watch or self.settings.picture or shows_prints)
+
     def _show_passed_scenario(self) -> None:
         """Without a failure, run the scenario of a wrong step or a new warning, or the one that the user has named."""
         s, hunt = self.settings, self.hunt
@@ -147,7 +152,7 @@ class UserHunt(HuntRunner):
             self.run_visibly(outcome)
             with self.progress_line.showing_time("recording the scenario"):
                 self.repeat_with_journal(outcome, Window() if s.watch or s.picture else None)
-        elif not self._name and (s.watch or s.picture or self.item.config.getoption("capture", "") == "no"):
+        elif not self._name and self._wants_to_see_run():
             command = command_for_tests(self.item.config, s, self.node.part)
             self.notes.append(
                 f"a hunt shows a passing scenario only if -k names it. To see the lab's tests instead:\n{command}"
@@ -184,12 +189,16 @@ class WrittenHunt(UserHunt):
 
     def run(self) -> None:
         budget, hunt = self._budget, self.hunt
-        if not self._is_chosen and (budget.is_used_up or (budget.has_failed and self._written.learned)):
+        is_needless_sweep = budget.has_failed and self._written.learned
+        is_dispensable = budget.is_used_up or is_needless_sweep
+        if is_dispensable and not self._is_chosen:
             pytest.skip(NOT_RUN)
         super().run()
         missed = tuple(hunt.missed.values())
         self.coverage = Coverage(len(hunt.written), len(hunt.cases[self._name]), missed)
-        if len(missed) == len(hunt.written) and not (self.warnings or self.explained.findings):
+        has_missed_all = len(missed) == len(hunt.written)
+        has_found_something = self.warnings or self.explained.findings
+        if has_missed_all and not has_found_something:
             reason = missed[0] if missed else next(iter(hunt.unchecked), "your design rules out its cases")
             self.coverage = replace(self.coverage, missed=missed or (reason,))
             pytest.skip(f"not reached: {reason}")
@@ -199,7 +208,13 @@ class WrittenHunt(UserHunt):
         self._try_earlier_failures()
         if not hunt.found:
             seconds = self._time_for_cases()
-            hunt.try_written(self._written, lambda: not hunt.found and (not hunt.written or hunt.seconds < seconds))
+
+            def goes_on() -> bool:
+                if hunt.found:
+                    return False
+                return not hunt.written or hunt.seconds < seconds  # the first case always runs
+
+            hunt.try_written(self._written, goes_on)
 
     def _after_each_run(self, hunt: Hunt) -> None:
         if hunt.found and len(self.item.session.items) > 1:

@@ -100,7 +100,9 @@ class Explaining:
     def _claim_broken_rule(self) -> PaperBroken | None:
         """Return the error that --paper would raise, if this is the first trial of a user's run that breaks a rule."""
         rules = self.result.rules
-        if not rules or not rules.broken or self._settings.paper == "off" or self._lab_item.is_job:
+        if not rules or not rules.broken:
+            return None
+        if self._settings.paper == "off" or self._lab_item.is_job:
             return None
         if not self._claims.claim(self._item, "first broken rule", in_all_processes=True):
             return None
@@ -122,14 +124,17 @@ class Explaining:
         if explanation is None:  # the trial cannot run again, or its hidden run has timed out
             explanation = explain(self.result)
         self.result, failure, causes = explanation.with_first_cause(which_half)
-        if not (failure.facts or failure.code) and (advice := self._how_to_get_facts(error)):
+        has_evidence = failure.facts or failure.code
+        if not has_evidence and (advice := self._how_to_get_facts(error)):
             failure = failure.with_note(advice)
         self._explained.failure = (failure, *causes)
         if self._may_try_virtual_time(error) and self._claims.claim(self._item, "first failure", in_all_processes=True):
             with self._lab_item.hidden_runs("trying the failure in virtual time"):
                 similar = self._similar_failure(error, which_half)
-                if similar and (similar.found_by("diagnosis") or not causes):
-                    self._explained.similar = similar
+                if similar:
+                    explains_more = similar.found_by("diagnosis") or not causes
+                    if explains_more:
+                        self._explained.similar = similar
 
     @property
     def _is_inspectable(self) -> bool:

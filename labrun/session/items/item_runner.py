@@ -59,6 +59,7 @@ class ItemRunner(ABC):
         failed = error is not None  # not `bool(error)`: a solution's exception may define `__bool__`
         cause = cause_of(error) if error is not None else ""
         rules = self.result.checked_rules if failed else self.result.rules
+        has_failed_by_harm = error is not None and is_harm(error)
         record = Record(
             nodeid=self.item.nodeid,
             test=self.node.test,
@@ -71,7 +72,7 @@ class ItemRunner(ABC):
             message=message_of(error) if error is not None else "",
             failure_kind=kind_of(error),
             costly=failed and self.result.seen.busy_loop is not None,
-            breaks_safety=(error is not None and is_harm(error)) or bool(rules and rules.breaks_safety),
+            breaks_safety=has_failed_by_harm or bool(rules and rules.breaks_safety),
             unchecked=(*map(shown, rules.unchecked if rules else ()), *self.explained.uninspected),
             **(vars(figures) if figures else {}),
             repeat=repeat_command(self.item.config, self._settings_to_repeat(), self.node, cause),
@@ -133,7 +134,8 @@ class ItemRunner(ABC):
         """Leave a deadlock of the running trial for the terminal, and the views that the user has asked for."""
         config, s = self.item.config, self.settings
         deadlock = describe_deadlock(self.result.trial.threads) if self.result.trial else ""
-        if not deadlock and (self.result.journal is None or not (s.picture or s.columns or s.watch)):
+        has_view = self.result.journal is not None and any([s.picture, s.columns, s.watch])
+        if not deadlock and not has_view:
             return
         record = plain_failure(self.item, s, "", "interrupted by Ctrl-C")
         record = record.changed(seed=self.result.settings.seed).with_findings(

@@ -94,6 +94,11 @@ class LabItem:
         )
 
     def _settings_of_trial(self, solutions: Solutions, settings: Settings) -> TrialSettings:
+        window = None
+        if settings.watch:
+            window = Window()
+        elif settings.picture:
+            window = FOR_PICTURE
         return TrialSettings(
             solutions,
             self.item.path,
@@ -112,7 +117,7 @@ class LabItem:
             race_share=settings.race_share,
             keep_journal=settings.trials == 1 or settings.sim_check or settings.columns,
             sim_check=settings.sim_check,
-            window=Window() if settings.watch else FOR_PICTURE if settings.picture else None,
+            window=window,
             ends_floods=self.item.get_closest_marker("hunt") is not None,
         )
 

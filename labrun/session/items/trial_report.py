@@ -324,7 +324,8 @@ class TrialReport:
         is_hang = self._record.cause in HANGS
         if self._is_verbose:
             return all_threads if is_hang or blocked else []
-        if blocked and (is_hang or (self._record.cause in WAITS_IN_VAIN and self._record.failure_kind in STALLS)):
+        has_stalled = self._record.cause in WAITS_IN_VAIN and self._record.failure_kind in STALLS
+        if blocked and (is_hang or has_stalled):
             return list(map(short_paths, blocked))
         if is_hang and summaries and not self._record.causes:
             return [f"    {counted(len(summaries), 'thread')}; -v lists them"]
@@ -333,14 +334,20 @@ class TrialReport:
     def _rule_lines(self) -> list[str]:
         """Return the broken rules of the paper, except for those that a likely cause explains."""
         record, rules = self._record, self._rules
-        if rules is None or not (self._settings.paper == "fail" or rules.broken or rules.warnings):
+        if rules is None:
+            return []
+        has_findings = rules.broken or rules.warnings
+        if not has_findings and self._settings.paper != "fail":
             return []
         return [*rules.lines(() if record.similar else record.found_by("diagnosis")), *rules.unchecked]
 
     def _which_half_advice(self) -> str:
         """Mention --which-half if several pieces of the solution are the user's own."""
         s, own = self._settings, self._solutions.own
-        if len(own) < 2 or s.which_half or s.hunt or s.isolate or not has_references():
+        if len(own) < 2 or s.which_half:  # there is nothing to compare, or the run has done so
+            return ""
+        can_compare = not s.hunt and not s.isolate and has_references()
+        if not can_compare:
             return ""
         pieces = joined((f"the {piece.name}" for piece in own), "or")
         return f"add --which-half to learn whether {pieces} makes the difference"

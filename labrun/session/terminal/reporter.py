@@ -194,7 +194,8 @@ class Terminal:
         if trial := self._selected.by_nodeid.get(nodeid):
             self._write_note(note_for_other_part(self.config, trial))
         self._begin_checklist(nodeid)
-        if self.config.pluginmanager.hasplugin("dsession") and (s.hunt or s.trials == 1):  # several trials print dots
+        prints_dots = s.trials != 1 and not s.hunt
+        if self.config.pluginmanager.hasplugin("dsession") and not prints_dots:
             self._remote_progress.enter_context(self._progress.showing_time("hunting" if s.hunt else "testing"))
 
     def _begin_checklist(self, nodeid: str) -> None:
@@ -315,7 +316,8 @@ class Terminal:
         if not report.failed:
             return
         no_summary = self.config.getoption("no_summary", False)
-        if get_settings(self.config).trials > 1 and (not no_summary or record.kind in self._shown_kinds):
+        is_first_without_summary = no_summary and record.kind not in self._shown_kinds
+        if get_settings(self.config).trials > 1 and not is_first_without_summary:
             return
         trial = self._selected.by_nodeid.get(report.nodeid)
         if trial and trial.is_hunt and not no_summary:  # it has announced its failure, and the checklist has it
@@ -422,7 +424,8 @@ class Terminal:
         if s and s.trials > 1 and self.records:
             self._show_table(reporter, s)
         has_finished = exitstatus != pytest.ExitCode.INTERRUPTED  # otherwise an empty list would prove nothing
-        if s and s.inspect and self.records and (has_finished or any(record.findings for record in self.records)):
+        has_inspection_result = self.records and (has_finished or any(record.findings for record in self.records))
+        if s and s.inspect and has_inspection_result:
             reporter.write_sep("=", INSPECTION_TITLE)
             lines = inspection_lines(sorted(self.records, key=self._selected.place_of), terminal_width(self.config))
             reporter.write_line(colour_code(self._wrapped("\n".join(lines)), self.config))
