@@ -342,7 +342,8 @@ def converted(record: Record) -> Record:
     """Complete the findings of a record from its documented fields. Earlier releases and the grader keep only those."""
     findings = record.all_findings or tuple(_findings_in_fields(record))
     is_named = record.mistake or record.mistake_kind or record.mistake_place
-    is_explained = is_named or record.code or record.facts or record.groups or record.shown_code
+    has_evidence = record.code or record.facts or record.groups or record.shown_code
+    is_explained = is_named or has_evidence
     if is_explained and record.failure is NO_FAILURE:
         findings = (_failure_in_fields(record), *findings)
     if findings == record.all_findings and record.similar is None:

@@ -135,8 +135,11 @@ def _highlights_by_row(
     by_row: dict[OutlineRow, list[Highlight]] = defaultdict(list)
     for highlight in highlights:
         row = outline.row_at(highlight.line.number)
-        is_input = bool(by_row) and highlight.role in ("input", "value") and not (highlight.fact or highlight.note)
-        if not (is_input and flow and _mark_of(row, flow) == "not run"):
+        is_first = not by_row
+        is_marked = highlight.fact or highlight.note
+        is_input = highlight.role in ("input", "value") and not is_first and not is_marked
+        is_unused_input = is_input and flow and _mark_of(row, flow) == "not run"
+        if not is_unused_input:
             by_row[row].append(highlight)
     return by_row
 
@@ -172,12 +175,14 @@ def _ranks(
         highlights = by_row.get(row, ())
         is_marked = any(highlight.fact or highlight.note for highlight in highlights)
         has_given_value = flow is not None and bool(highlights) and flow.ran_in_other_round(row)
-        if flow and not (is_marked or has_given_value) and _says_nothing(row, flow, follows_stop=position > stop):
+        must_show = is_marked or has_given_value
+        if flow and not must_show and _says_nothing(row, flow, follows_stop=position > stop):
             continue
         rank = min(_rank_at(position - other, highlight) for other, highlight in placed)
         if not highlights:
             rank += FILLERS.get(row.kind, 0)
-            if flow and flow.ran(row) is False and row.parent and row.parent.block[0] is not row:
+            is_skipped = flow and flow.ran(row) is False
+            if is_skipped and row.parent and row.parent.block[0] is not row:
                 rank += FURTHER_SKIPPED
         ranks.setdefault(row, rank)
     return ranks
@@ -186,7 +191,11 @@ def _ranks(
 def _says_nothing(row: OutlineRow, flow: ControlFlow, *, follows_stop: bool) -> bool:
     """Whether a row may or may not have run, or lies beyond the line at which its thread has stopped."""
     ran = flow.ran(row)
-    return ran is None or (not ran and (follows_stop or flow.is_beyond_end(row)))
+    if ran is None:
+        return True
+    if ran:
+        return False
+    return follows_stop or flow.is_beyond_end(row)
 
 
 def _visit_of(main: Highlight, main_fact: Fact | None) -> Visit:

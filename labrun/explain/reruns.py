@@ -89,7 +89,9 @@ def _may_omit_base(result: TrialResult) -> bool:
     solutions, failure, rules = result.settings.solutions, result.error, result.checked_rules
     if failure is None or len(solutions.pieces) == 1 or result.uses_stand_in:
         return False
-    if (rules and rules.broken) or result.seen.busy_loop or (result.journal and result.journal.dropped):
+    has_broken_rule = rules and rules.broken
+    is_journal_incomplete = result.journal and result.journal.dropped
+    if has_broken_rule or result.seen.busy_loop or is_journal_incomplete:
         return False
     if cause_of(failure) != "died":
         return kind_of(failure) in JOURNAL_TELLS_PIECE

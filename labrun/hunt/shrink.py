@@ -92,11 +92,12 @@ class Shrinking:
         first = self.first
         if first.is_hang:
             return outcome.is_hang
-        if (
-            first.is_harm and not outcome.is_harm
-        ):  # two leaders have the same kind, whether or not GetState confirms them
+        if first.is_harm and not outcome.is_harm:
+            return False  # two leaders have the same kind, whether or not GetState confirms them
+        if outcome.kind != first.kind:
             return False
-        return outcome.kind == first.kind and (first.kind is not None or next(iter(first.warnings)) in outcome.warnings)
+        has_only_warned = first.kind is None
+        return not has_only_warned or next(iter(first.warnings)) in outcome.warnings
 
     def _confirm(self) -> None:
         """Go back to an earlier result until a patient run of it fails. A slow solution only seems to hang."""

@@ -33,7 +33,8 @@ def excerpt_rows(excerpt: Excerpt, chosen: Collection[object], width: int) -> li
     room = max(width - GUTTER, MIN_WIDTH)
     rows: list[str] = []
     for place, statement in shown.items():
-        if rows and (statement.follows_gap or place - 1 not in shown):
+        follows_omission = statement.follows_gap or place - 1 not in shown
+        if rows and follows_omission:
             rows.append(GAP)
         rows += _statement_rows(statement, [note for note in statement.notes if note in chosen], margin, room)
     return rows

@@ -163,7 +163,9 @@ def _has_same_diagnosis(failure: Occurrence, known: Occurrence) -> bool:
     if not failure.has_diagnosis:
         # Most mistakes can fail one of Go's checks. So its message links two tests only if neither has a diagnosis.
         is_check_of_other_test = failure.record.cause == "lab" and failure.record.test != known.record.test
-        return has_same_symptom and (not is_check_of_other_test or found.key == known.finding.key)
+        if is_check_of_other_test:
+            return has_same_symptom and found.key == known.finding.key
+        return has_same_symptom
 
     if found.kind != known.finding.kind:
         return False
@@ -206,8 +208,11 @@ def _may_follow_from(new: Occurrence, known: Occurrence) -> bool:
     is_beside_failure = known.level == "failure" and known.part == new.part
     if new.level == "wrong step":
         return is_beside_failure and not new.finding.place
-    if new.level == "failure" and new.record.cause == "lab" and not (new.proof or new.has_diagnosis):
-        return is_beside_failure and (known.proof is not None or known.has_diagnosis)
+    has_failed_check = new.level == "failure" and new.record.cause == "lab"
+    is_unexplained = not new.proof and not new.has_diagnosis
+    if has_failed_check and is_unexplained:
+        is_known_explained = known.proof is not None or known.has_diagnosis
+        return is_beside_failure and is_known_explained
     if new.level == "warning" or new.stands_alone or known.symptom not in new.reported_rules:
         return False
     return new.proof is None or new.proof.source == "rule"

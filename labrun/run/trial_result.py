@@ -139,9 +139,10 @@ class TrialResult:
             return self.settings.shared_source
         threads = self.trial.threads if self.trial else ()
         seen = [(place.file, place.line) for thread in threads for place in thread.stack]
-        for raised in (self.error, self.error.__cause__) if self.error is not None else ():
-            frames = traceback.walk_tb(raised.__traceback__) if raised is not None else ()
-            seen += [(frame.f_code.co_filename, line) for frame, line in frames]
+        errors = () if self.error is None else (self.error, self.error.__cause__)
+        for raised in errors:
+            if raised is not None:
+                seen += [(frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(raised.__traceback__)]
         ran = self.recording.ran if self.recording else None
         return Source(*(self._files_of(each, ran or ()) for each in self.settings.solutions), ran=ran, seen=seen)
 
@@ -162,9 +163,10 @@ class TrialResult:
             for broken in self.rules.broken:
                 if broken.kind == self.error.rule:
                     return broken.events[-1].time
-        for line in self.trial.events if self.trial else ():
-            if line.kind in ("failure", "end"):
-                return line.seconds
+        if self.trial:
+            for line in self.trial.events:
+                if line.kind in ("failure", "end"):
+                    return line.seconds
         return None
 
     @property

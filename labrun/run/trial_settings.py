@@ -139,7 +139,9 @@ class TrialSettings:
 
     def dismisses(self, kind: str, line: Line | None = None) -> bool:
         """Whether a comment dismisses a rule, or a wrong step at a line."""
-        for dismissal in dismissals_in(self.solutions.modules()) if self.honours_dismissals else ():
+        if not self.honours_dismissals:
+            return False
+        for dismissal in dismissals_in(self.solutions.modules()):
             is_at_line = line is None or (Path(line.file) == dismissal.file and line.number in dismissal.lines)
             if dismissal.covers(kind) and is_at_line:
                 return True

@@ -63,7 +63,10 @@ class WaitRecorder:
             if not blocked.is_timed or self._origin + until - blocked.since < LONG_SLEEP:
                 continue
             wait = self._sleeps[blocked] = before[blocked] if blocked in before else self._describe(blocked)
-            if wait and not (blocked.awaited or wait.call.endswith(".Call")):
+            if wait is None:
+                continue
+            waits_for_others = blocked.awaited or wait.call.endswith(".Call")
+            if not waits_for_others:
                 self._waits.long_sleeps[wait] = until
 
     def _describe(self, blocked: Blocked, calls: Container[str] = ()) -> Wait | None:
@@ -71,7 +74,8 @@ class WaitRecorder:
         thread = blocked.state
         own, called = self._split(thread.frame)
         call = called.f_code.co_qualname if called else ""
-        if not own or (calls and call not in calls):
+        is_other_call = calls and call not in calls
+        if not own or is_other_call:
             return None
         values = (value for frame in own for value in frame.f_locals.values())
         owner = next(filter(None, map(self._owner_of, values)), None)
@@ -137,6 +141,7 @@ def _name_of_lock(holder: Blocked, waiter: Blocked) -> str | None:
     threads = [holder.state, waiter.state]
     stacks = Stacks(threads, {thread.ident: thread.frame for thread in threads})
     holds, awaits = stacks.facts(threads[0]).holds, stacks.facts(threads[1]).awaits
-    if awaits is not None and (holds or not awaits.is_acquired_by_hand):
-        return awaits.name
-    return holds[0] if holds else None
+    if awaits is None:
+        return holds[0] if holds else None
+    may_be_handed_over = not holds and awaits.is_acquired_by_hand
+    return None if may_be_handed_over else awaits.name

@@ -37,7 +37,9 @@ class AttributeReads:
         """Note that the code in `frame` reads an attribute of the object that the solution has made for a role."""
         api = self._apis[role]
         is_special = name.startswith("__")  # Python's own protocols, such as `__deepcopy__`
-        if not api or name in api or is_special or name in self.found or len(self.found) >= MAX_READS:
+        if not api or name in api or is_special:  # the API is unknown, or allows the read
+            return
+        if name in self.found or len(self.found) >= MAX_READS:  # the record would not keep it
             return
         # The harness wraps a server, and its wrappers pass on the reads of their callers.
         while frame.f_back and frame.f_code.co_name == "__getattr__" and not _belongs_to_test(frame):
