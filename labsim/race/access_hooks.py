@@ -274,7 +274,8 @@ class AccessHooks:
 
         def convert(obj: Any) -> Any:
             has_generated_text = is_dataclass(obj) and not overrides(obj, ("__repr__", "__str__"))
-            if function in (asdict, astuple) or (function in (repr, str) and has_generated_text):
+            prints_all_fields = function in (repr, str) and has_generated_text
+            if function in (asdict, astuple) or prints_all_fields:
                 self.deep(obj)
             result = function(obj)
             if type(result) is dict and result is getattr(obj, "__dict__", None):

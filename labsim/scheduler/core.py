@@ -304,8 +304,10 @@ class Scheduler:
             outside.wait(deadline)
             if self.over:
                 self._leave(blocking=True)
-            idle, deadline = deadline is None, self._next_deadline()
-            if self.ready or (idle and deadline is None):
+            had_no_timer = deadline is None
+            deadline = self._next_deadline()
+            is_deadlock = had_no_timer and deadline is None  # unless a thread is ready
+            if self.ready or is_deadlock:
                 break
         return deadline
 

@@ -50,7 +50,7 @@ def _with_calls(found: Finding, calls: Sequence[FailingCall], error: str, trial:
     first, *others = shown = calls_to_show(calls, trial)
     innermost = calls[0]
     stack = Stack("the exception", innermost.stack, _describe_values(innermost, trial, is_innermost=True))
-    lines = [call.line for call in others[-1:]]
+    lines = [others[-1].line] if others else []
     found = replace(found, quoted=first.line, lines=lines, inputs=first.assignments[:MAX_INPUTS], stack=stack)
 
     state = trial.state
@@ -77,7 +77,9 @@ def _describe_values(call: FailingCall, trial: AnyModel, *, is_innermost: bool) 
 def _life_of_server(trial: AnyModel, died: j.Died | None, raised: Raise | None) -> Iterator[str]:
     """Say if the exception's server had been killed or restarted. Only a recording tells its instances apart."""
     instance = raised.instance if raised else None
-    server = instance.server if instance else died.server if died else None
+    server = died.server if died else None
+    if instance:
+        server = instance.server
     if instance and instance.is_client:
         return
     earlier = [event for event in trial.evidence.all_events if died is None or event.number < died.number]

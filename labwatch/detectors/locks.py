@@ -80,7 +80,9 @@ def call_blocks_handlers(trial: AnyModel) -> Iterator[Finding]:
         return
     for locked in state.recording.locked_calls:
         sent, origin = state.events.get(locked.sent), state.recording.origins.get(locked.sent)
-        if not (isinstance(sent, j.Sent) and origin and origin.line and locked.section.line):
+        if not isinstance(sent, j.Sent) or not origin:  # the Call is not recorded
+            continue
+        if not origin.line or not locked.section.line:  # the Call or the lock is outside the solution
             continue
         service = sent.request.method.rpartition(".")[0]
         if handlers := sorted(m.rpartition(".")[2] for m in locked.needed_by if m.rpartition(".")[0] == service):
@@ -178,7 +180,8 @@ def server_stays_locked(trial: AnyModel) -> Iterator[Finding]:
     for blockage in live_blockages(state):
         holder = blockage.holder
         is_endless = lasts(blockage.until, state) and not holder.is_timed and not is_call(holder)
-        if blockage.lock and is_endless and duration([blockage]) >= LONG and _is_silent(trial, blockage):
+        is_stuck_with_lock = blockage.lock and is_endless and duration([blockage]) >= LONG
+        if is_stuck_with_lock and _is_silent(trial, blockage):
             yield replace(_held_lock(_root(blockage, state), state), certainty="warning")
 
 
@@ -269,7 +272,9 @@ def _locks_held_at_failure(trial: AnyModel) -> Iterator[Finding]:
     threads = trial.evidence.threads
     for holder in threads:
         waiters = [thread for thread in threads if thread.awaits and thread.awaits.holder == holder.ident]
-        if waiters and holder.holds and holder.awaits is None and _is_blocked(holder):
+        if not waiters or not holder.holds:
+            continue
+        if holder.awaits is None and _is_blocked(holder):  # it waits, but not for another lock
             holding, waiter = wait_of(holder), wait_of(waiters[0])
             yield Finding(
                 f"{describe_wait(holding)} while it holds {holder.holds[0]}, and {waiter.name} needs that lock at "

@@ -48,12 +48,9 @@ def waits_for_itself(trial: AnyModel) -> Iterator[Finding]:
 def _own_pool_without_other_workers(thread: ThreadFacts, stack: Sequence[Line], source: Source) -> Line | None:
     """Return the line of a pool with one worker, if that worker waits for a Future that only the pool can have made."""
     pools = [node for node in source.nodes(ast.Call) if name_of(node.func) in ("ThreadPoolExecutor", "Future")]
-    if (
-        not thread.is_of_pool
-        or thread.call != "Future.result"
-        or len(pools) != 1
-        or _has_timeout(thread, stack, source)
-    ):
+    is_worker_awaiting_future = thread.is_of_pool and thread.call == "Future.result"
+    has_other_makers = len(pools) != 1
+    if not is_worker_awaiting_future or has_other_makers or _has_timeout(thread, stack, source):
         return None
     workers = argument_for("max_workers", ["max_workers"], pools[0])
     return source.lines[pools[0]] if isinstance(workers, ast.Constant) and workers.value == 1 else None
@@ -68,7 +65,9 @@ def waits_for_blocked_thread(trial: AnyModel) -> Iterator[Finding]:
             continue
         for other in trial.evidence.threads:
             of_other = _stack_of(other, trial)
-            if other is blocked or other.server != blocked.server or other.call not in ENDINGS or not of_other:
+            is_on_same_server = other is not blocked and other.server == blocked.server
+            is_waiting_in_solution = other.call in ENDINGS and of_other
+            if not (is_on_same_server and is_waiting_in_solution):
                 continue
             if awaited := _line_that_ends_wait(other, of_other, stack[-1].function, trial.evidence.source):
                 observation = (
@@ -80,7 +79,9 @@ def waits_for_blocked_thread(trial: AnyModel) -> Iterator[Finding]:
 
 def _waiting_threads(trial: AnyModel) -> Iterator[tuple[ThreadFacts, list[Line]]]:
     """Yield the waiting threads that are the only ones of their kind on their servers, each with its stack."""
-    for thread in trial.evidence.threads if has_stalled(trial) else ():
+    if not has_stalled(trial):
+        return
+    for thread in trial.evidence.threads:
         stack = _stack_of(thread, trial)
         if thread.call in ENDINGS and stack and not _has_twin(thread, trial.evidence.threads):
             yield thread, stack
@@ -154,7 +155,8 @@ def _calls_on(call: ast.Call, methods: Sequence[str], source: Source) -> list[Li
     for use in (node for method in methods for node in source.attributes(method)):
         # Two fields with different names are different objects. Any other expression may be any object.
         are_fields = isinstance(receiver, ast.Attribute) and isinstance(use.value, ast.Attribute)
-        if (not are_fields or name_of(use.value) in names) and not _is_on_new_object(use, source):
+        is_other_field = are_fields and name_of(use.value) not in names
+        if not is_other_field and not _is_on_new_object(use, source):
             lines.append(source.lines[use])
     return lines
 

@@ -54,7 +54,8 @@ def _describe_group(state: StateIndex[Any], group: Sequence[Rpc]) -> Iterator[Fa
     busiest_thread, most_rpcs = rpcs_by_thread.most_common(1)[0]
     start = state.start_of(last.origin)
     has_loops = most_rpcs > MAX_RPCS_OF_THREAD
-    if start and (not has_loops or count_piled_up(rpcs_by_thread.elements())):
+    has_too_many_threads = not has_loops or count_piled_up(rpcs_by_thread.elements())
+    if start and has_too_many_threads:
         yield Fact.at(start, owner, f"had started {len(rpcs_by_thread)} threads for {method}")
     if start is None or has_loops:
         rpcs_of_thread = [rpc for rpc in group if rpc.origin.ident == busiest_thread]

@@ -181,8 +181,8 @@ def check_of_the_first_handler(wrong: ConflictingActions) -> Iterator[Fact]:
 
 def sender_of_the_last_value(wrong: ConflictingActions) -> Iterator[Fact]:
     """If the main field has its value from a message, yield the line of the other server that has chosen it."""
-    for change in wrong.last_changes[:1]:
-        yield from message_behind(change, wrong.state)
+    if wrong.last_changes:
+        yield from message_behind(wrong.last_changes[0], wrong.state)
 
 
 def _check_in_handler(state: StateIndex[Any], call: Call, field: Variable) -> Iterator[Fact]:

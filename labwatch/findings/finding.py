@@ -246,7 +246,8 @@ def diagnoses_in(package: str, *families: Family) -> list[Detector[Any]]:
     found = []
     for file in pkgutil.iter_modules(sys.modules[package].__path__, f"{package}."):
         for value in vars(importlib.import_module(file.name)).values():
-            if isinstance(value, Detector) and value.is_diagnosis and value.family in families and value not in found:
+            is_wanted = isinstance(value, Detector) and value.is_diagnosis and value.family in families
+            if is_wanted and value not in found:  # one file may import another's diagnosis
                 found.append(value)
     return found
 

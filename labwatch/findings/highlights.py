@@ -62,18 +62,17 @@ def with_excerpts(findings: Sequence[Finding]) -> list[Finding]:
         causes = [finding for finding in others if finding.quoted or finding.facts or finding.events]
     origins = [finding for finding in context if finding.kind == ORIGIN]
     stalls = [finding for finding in context if finding.kind == STALLED]
-    if causes and (causes[0].blamed or causes[0].family in (Family.PITFALL, Family.DEFECT)):
-        return [
-            causes[0],
-            *exceptions,
-            *origins,
-            *stalls,
-        ]  # the lab has seen the mistake, so the exception is its effect
+    if causes:
+        is_mistake_seen = causes[0].blamed or causes[0].family in (Family.PITFALL, Family.DEFECT)
+        if is_mistake_seen:  # so the exception is its effect
+            return [causes[0], *exceptions, *origins, *stalls]
     return [*exceptions, *origins, *causes[:1], *stalls]
 
 
 def _has_evidence(finding: Finding) -> bool:
-    return bool(_named_lines(finding) or finding.places or finding.facts or finding.events or finding.recorded)
+    points_to_code = _named_lines(finding) or finding.places
+    points_to_run = finding.facts or finding.events or finding.recorded
+    return bool(points_to_code or points_to_run)
 
 
 def find_highlights(findings: Sequence[Finding], trial: AnyModel) -> tuple[Highlight, ...]:
@@ -267,9 +266,11 @@ def _callers_of_helper(line: Line, facts: Sequence[Fact], trial: AnyModel) -> li
     if fact is None or trial.state is None or not is_helper(line, trial):
         return []
     callers = [caller for caller in fact.stack if _function_of(caller, trial) != _function_of(line, trial)]
-    deciding = next((caller for caller in callers if not is_helper(caller, trial)), callers[-1] if callers else None)
+    if not callers:
+        return []
+    deciding = next((caller for caller in callers if not is_helper(caller, trial)), callers[-1])
     highlights = []
-    for caller in dict.fromkeys([deciding, *callers[:1]]) if deciding else ():
+    for caller in dict.fromkeys([deciding, callers[0]]):
         visit = trial.state.recording.traces.visit_of_caller(line, fact.visit, caller)
         stack = fact.stack[fact.stack.index(caller) :]
         highlights.append(Highlight(caller, Fact(fact.time, fact.owner, "", stack, visit=visit)))  # with no note

@@ -76,7 +76,7 @@ def may_block(step: Finding, stage: Finding, trial: AnyModel) -> bool:
     A wrong matchIndex does not explain why a server applies none of its committed entries.
     """
     of_stage = [*_own_lines(stage), *filter(None, stage.places)]
-    of_stage += [line for fact in stage.facts for line in fact.stack[:1] if line.function != "__init__"]
+    of_stage += [fact.stack[0] for fact in stage.facts if fact.stack and fact.stack[0].function != "__init__"]
     change = step.recorded[0] if step.recorded else None
     if not isinstance(change, Change) or not of_stage:
         return True
@@ -139,7 +139,9 @@ def _is_over(finding: Finding, trial: AnyModel) -> bool:
         return False
     is_failure_itself = finding.observation == error.message
     is_about_totals = trial.evidence.failure in ABOUT_TOTALS
-    return not (is_failure_itself or is_about_totals) and trial.has_recovered_from(finding, trial.scene.time)
+    if is_failure_itself or is_about_totals:
+        return False
+    return trial.has_recovered_from(finding, trial.scene.time)
 
 
 def _restart_has_followed(finding: Finding, trial: AnyModel) -> bool:
@@ -175,7 +177,9 @@ def _concerns_exception(earlier: Finding, exception: Finding, trial: AnyModel) -
 def _servers_of_exception(trial: AnyModel) -> set[int]:
     """Return the server that has raised the exception, and the other end of its thread's RPC; none if unknown."""
     raised = trial.state.recording.raised if trial.state else None
-    if trial.state is None or raised is None or raised.owner is None or raised.owner.is_client:
+    if trial.state is None or raised is None:  # the exception is not recorded
+        return set()
+    if raised.owner is None or raised.owner.is_client:  # no server has raised it
         return set()
     servers = {raised.owner.server}
     for call in filter(None, trial.state.calls_at(raised.origin)):

@@ -61,7 +61,8 @@ def _all_facts(finding: Finding, trial: AnyModel) -> Iterator[Fact]:
 
 def is_about_traffic(finding: Finding) -> bool:
     are_requests = bool(finding.events) and all(isinstance(event, j.Sent) for event in finding.events)
-    return are_requests and not (finding.variables or finding.facts or finding.recorded)
+    is_about_state = finding.variables or finding.facts or finding.recorded
+    return are_requests and not is_about_state
 
 
 def _describe_wrong_step(finding: Finding, state: StateIndex[Any]) -> Iterator[Fact]:
@@ -126,12 +127,17 @@ def pointed_to(finding: Finding, trial: AnyModel) -> list[Line]:
     """
     functions = functions_of(finding, trial)
     facts = [fact for fact in first_facts(locate(finding, trial)) if fact.stack]
-    has_lead = finding.blamed or any(fact.is_source or (fact.has_code and not fact.is_routine) for fact in facts)
-    is_missing_code = not facts or (finding.family is Family.STAGE and not has_lead)
+    has_lead = finding.blamed or any(fact.is_source or _is_telling_condition(fact) for fact in facts)
+    is_stage_without_lead = finding.family is Family.STAGE and not has_lead
+    is_missing_code = not facts or is_stage_without_lead
     if is_missing_code or trial.state is None or is_about_traffic(finding):
         return functions
     names = {line.function for line in _lines_with_evidence(finding, facts, trial, trial.state)}
     return [line for line in functions if line.function in names]  # a subclass may override one of them
+
+
+def _is_telling_condition(fact: Fact) -> bool:
+    return fact.has_code and not fact.is_routine
 
 
 def _lines_with_evidence(
@@ -139,12 +145,14 @@ def _lines_with_evidence(
 ) -> Iterator[Line]:
     """Yield a finding's own lines, those that have decided or made a value, and those that have left one stuck."""
     yield from filter(None, (finding.blamed, finding.quoted, *finding.lines))
-    conditions = [fact for fact in facts if fact.has_code and not fact.is_routine]
+    conditions = list(filter(_is_telling_condition, facts))
     deciding_functions = {fact.stack[0].function for fact in conditions if not trial.code.is_loop(fact.stack[0])}
     has_only_messages = finding.family is Family.WRONG_STEP and finding.blamed is None  # so each change may be the step
     for fact in facts:
-        is_change = fact.position != math.inf and not (fact.has_code or fact.is_routine)
-        if fact is facts[0] or fact.is_source or fact in conditions or (has_only_messages and is_change):
+        is_change = fact.position != math.inf and not fact.has_code and not fact.is_routine
+        is_leading = fact is facts[0] or fact.is_source
+        may_be_step = has_only_messages and is_change
+        if is_leading or fact in conditions or may_be_step:
             has_decided = fact.stack[0].function in deciding_functions
             is_on_behalf = not has_decided if finding.blamed else is_helper(fact.stack[0], trial)  # of its caller
             yield from fact.stack[: 2 if is_on_behalf else 1]
@@ -162,7 +170,9 @@ def _lines_with_evidence(
         return
     for condition in conditions:
         for variable in trial.code.variables_read(condition.stack[0]):
-            for writer in trial.code.writers(variable) if _stands_still(variable, condition, state) else ():
+            if not _stands_still(variable, condition, state):
+                continue
+            for writer in trial.code.writers(variable):
                 has_run = state.source.function_has_run(writer)
                 yield writer if has_run else last_reached(writer, state.source, trial.code) or writer
 

@@ -62,10 +62,11 @@ def _describe(state: StateIndex[Any], obstacle: Obstacle) -> Iterator[Fact]:
     is_repeated = first.time < last.time - INSTANT
     decided, *inputs = state.with_inputs(last, after=" repeatedly" if is_repeated else "")
     yield decided
-    for fact in inputs[:1]:
-        change = state.recording.changes[int(fact.position)]
-        yield replace(fact, is_source=is_repeated and change.time < first.time and _has_read(last, change))
-    yield from inputs[1:]
+    if inputs:
+        newest, *older = inputs
+        change = state.recording.changes[int(newest.position)]
+        yield replace(newest, is_source=is_repeated and change.time < first.time and _has_read(last, change))
+        yield from older
 
 
 def _has_read(decision: Branch, change: Change) -> bool:

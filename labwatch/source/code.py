@@ -162,7 +162,8 @@ class Code:
     def local_writers(self, line: Line) -> list[Line]:
         """The earlier lines that assign the local variables which a line reads, even if none has run."""
         names = self.names_read(line)
-        nodes = (node for function in self._source.functions_at(line)[:1] for node in ast.walk(function))
+        functions = self._source.functions_at(line)
+        nodes = ast.walk(functions[0]) if functions else ()
         stores = (node for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store))
         return [self._lines[node] for node in stores if node.id in names and node.lineno < line.number]
 
@@ -201,10 +202,12 @@ class Code:
         found = []
         for node in self._lines:
             is_stored = isinstance(getattr(node, "ctx", None), ast.Store | ast.Del)
-            if is_stored or (isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS):
+            is_changing_method = isinstance(node, ast.Attribute) and node.attr in CHANGING_METHODS
+            if is_stored or is_changing_method:
                 root, attributes = split_chain(node)
                 is_named = variable[-1] in (attributes[-1:] if is_stored else attributes[-2:-1])
-                if is_named and (root == "self" or not of_self):
+                has_wanted_root = root == "self" or not of_self
+                if is_named and has_wanted_root:
                     found.append(node)
         return self._source.through_setters(self._source.lines_of(found))
 

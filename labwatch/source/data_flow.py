@@ -68,7 +68,8 @@ def assignments_before(line: Line, target: str, source: Source) -> list[tuple[as
     found = []
     for function in source.functions_at(line):  # a nested function may read its parent's variables
         for node, place in source.executed(ast.Assign, ast.AnnAssign, ast.NamedExpr, ast.For, inside=function):
-            is_earlier = place.number < line.number or (place.number == line.number and type(node) is ast.NamedExpr)
+            is_walrus_in_line = place.number == line.number and type(node) is ast.NamedExpr
+            is_earlier = place.number < line.number or is_walrus_in_line
             if is_earlier and (value := assigned_value(node, target)):
                 found.append((value, place))
     return sorted(found, key=lambda pair: -pair[1].number)

@@ -171,7 +171,8 @@ class Source:
 
     def function_has_run(self, line: Line) -> bool:
         """Whether the function around a line is known to have run."""
-        return any(self.has_run(self.whole.lines[function]) for function in self.whole.functions_at(line)[:1])
+        functions = self.whole.functions_at(line)
+        return bool(functions) and self.has_run(self.whole.lines[functions[0]])
 
     def is_live(self, node: ast.AST) -> bool:
         return self._statement_of(node) in self.whole._live

@@ -390,7 +390,9 @@ class Recorder:
     def _raised(self) -> None:
         """Attach the state to the exception that is being handled, unless an inner block has done so."""
         error = sys.exception()
-        if not self._is_on or error is None or _RAISE in _attributes_of_error(error) or not error.__traceback__:
+        if not self._is_on or error is None or not error.__traceback__:
+            return
+        if _RAISE in _attributes_of_error(error):  # an inner block has attached the state
             return
         frames = list(self._frames())
         lines = list(map(self._line, frames))
@@ -455,9 +457,12 @@ class Recorder:
         left = MAX_STACK
         while frame is not None and left:
             code = frame.f_code
-            if code.co_filename in self.recording.ran and (left == MAX_STACK or code.co_flags & _WRAPPER != _WRAPPER):
-                left -= 1
-                yield frame
+            if code.co_filename in self.recording.ran:
+                is_innermost = left == MAX_STACK
+                is_wrapper = code.co_flags & _WRAPPER == _WRAPPER
+                if is_innermost or not is_wrapper:
+                    left -= 1
+                    yield frame
             frame = frame.f_back
 
     def _line(self, frame: FrameType) -> Line:

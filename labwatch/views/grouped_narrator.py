@@ -19,7 +19,8 @@ MAX_PAUSE = 2.0  # s between a Call and its repetition
 def narrate(narrator: type[Narrator[Any]], events: Sequence[j.Event], groups: Sequence[range]) -> Narrator[Any]:
     """Return the narration of all Calls in a trial with these groups of servers. One group needs no entry."""
     has_outer_calls = len(groups) > 1 or any(type(event) is j.Sent and event.server < 0 for event in events)
-    if narrator is PlainNarrator or not (events and has_outer_calls):
+    needs_groups = events and has_outer_calls
+    if narrator is PlainNarrator or not needs_groups:
         return narrator(events)
     servers = max((event.server + 1 for event in events if isinstance(event, j.OfServer)), default=0)
     return GroupedNarrator(narrator, events, groups or [range(max(servers, 1))])
@@ -125,7 +126,9 @@ def _find_serial_fields(requests: dict[Call, Any]) -> dict[str, str]:
     """Return, by method, the field that numbers its requests: the integer with most values, if it has many."""
     values: dict[tuple[str, str], set[int]] = defaultdict(set)  # by method and field
     for call, args in requests.items():
-        for name, value in args.items() if type(args) is dict else ():
+        if type(args) is not dict:
+            continue
+        for name, value in args.items():
             if type(value) is int:
                 values[call.sent.request.method, name].add(value)
     candidates = [key for key in values if len(values[key]) >= MIN_SERIALS]

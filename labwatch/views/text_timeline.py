@@ -161,13 +161,9 @@ def _group_equal(rows: Iterable[_Row]) -> list[list[_Row]]:
     groups: list[list[_Row]] = []
     for row in rows:
         last = groups[-1][-1] if groups else row
-        if (
-            row.column is not None
-            and last.column is not None
-            and last.column < row.column
-            and last.text == row.text
-            and row.time - last.time <= 0.001
-        ):
+        is_further_right = row.column is not None and last.column is not None and last.column < row.column
+        is_simultaneous = row.time - last.time <= 0.001
+        if is_further_right and is_simultaneous and last.text == row.text:
             groups[-1].append(row)
         else:
             groups.append([row])
@@ -236,15 +232,17 @@ class _RowBuilder:
         what, news = _in_row(narration.request(call)), narration.news(e)
         outcome = f"{e.to}: {_in_row(_describe_outcome(call, narration))}"
         latest = self._latest.get(e.server)
-        if latest is not None and not news and latest.key == what and e.time - latest.time < TOGETHER:
+        is_same_round = latest is not None and latest.key == what and e.time - latest.time < TOGETHER
+        if latest is not None and is_same_round and not news:
             latest.text += f", {outcome}"
         else:
             self._add(e, e.server, f"{_client_of(call)}{f'{news}, ' if news else ''}{what} -> {outcome}", what)
 
     def _see_applied(self, e: j.Applied) -> None:
         latest, (first, last, time) = self._latest.get(e.server), self._applied.get(e.server, (0, -1, 0.0))
-        goes_on = latest is not None and latest.key == "applies" and e.index == last + 1 and e.time < time + TOGETHER
-        if latest is not None and goes_on and e.server not in self._repeated:
+        is_next_entry = e.index == last + 1 and e.time < time + TOGETHER
+        goes_on = is_next_entry and e.server not in self._repeated
+        if latest is not None and latest.key == "applies" and goes_on:
             latest.text = f"applies {first} to {e.index}: ... {_short(e.command)}"
         else:
             first = e.index

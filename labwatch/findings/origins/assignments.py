@@ -53,11 +53,13 @@ def assignments_to(
 
 def _updates(name: str, line: Line, source: Source) -> list[Assignment]:
     """Return the statements like `index += 1` in a line's function."""
+    functions = source.functions_at(line)
+    if not functions:
+        return []
     updates = []
-    for function in source.functions_at(line)[:1]:
-        for update, place in source.executed(ast.AugAssign, inside=function):
-            if isinstance(update.target, ast.Name) and name_of(update.target) == name:
-                updates.append(Assignment(update.value, place))
+    for update, place in source.executed(ast.AugAssign, inside=functions[0]):
+        if isinstance(update.target, ast.Name) and name_of(update.target) == name:
+            updates.append(Assignment(update.value, place))
     return updates
 
 

@@ -178,7 +178,8 @@ def _arguments(caller: FailingCall, callee: FailingCall, source: Source) -> list
 def _with_suspects(call: FailingCall, suspects: Sequence[ast.expr], trial: AnyModel) -> FailingCall:
     """Add a call's suspects, and follow their local variables back to assignments and parameters."""
     source = trial.evidence.source
-    all_parameters = [name for function in source.functions_at(call.line)[:1] for name in parameters_of(function)]
+    functions = source.functions_at(call.line)
+    all_parameters = parameters_of(functions[0]) if functions else []
     lines, names = [], []
     operands = [(operand, call.line) for suspect in suspects for operand in operands_in(suspect)]
     for operand, line in operands:  # which grow meanwhile

@@ -116,7 +116,8 @@ def _steps_of_value(trail: Trail, offends: Offends) -> tuple[Step, ...]:
     begins_in_message = bool(steps) and steps[-1].change is None
     if begins_in_message and type(steps[-1].value) is int:
         steps = trail.steps[: len(steps) + 1]  # a PrevLogIndex of -1 comes from a nextIndex of 0, which looks harmless
-    if len(steps) == 1 and steps[0].change and steps[0].change.is_initial and steps[0].value is not None:
+    is_initial_value = len(steps) == 1 and steps[0].change and steps[0].change.is_initial
+    if is_initial_value and steps[0].value is not None:
         return ()  # a field may rightly begin at -1
     return tuple(step for step in steps if step.fact.stack)
 
