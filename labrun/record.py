@@ -20,7 +20,7 @@ from typing import Any, Literal, NamedTuple, get_args
 import msgspec
 import pytest
 
-from labrun.report.stored_finding import (
+from labrun.stored_finding import (
     NO_FAILURE,
     Excerpt,
     FoundBy,
@@ -30,7 +30,7 @@ from labrun.report.stored_finding import (
     printed_warning,
     warning_of,
 )
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
@@ -61,6 +61,11 @@ Cause = Literal[
 ]
 Mode = Literal["real", "virtual", "isolated"]
 CAUSES: tuple[Cause, ...] = get_args(Cause)
+LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"  # for the cause "load"
+
+PaperRules = Literal["off", "warn", "safety", "fail"]
+"""The settings for a broken rule of the paper, the mildest first. With "safety", only harm fails the trial, and any
+other broken rule is a warning."""
 
 COSTLY: frozenset[Cause] = frozenset({"spin", "timeout", "memory"})
 """Causes of failures that take seconds or minutes of CPU time."""
@@ -81,7 +86,7 @@ class Record:
     """One trial of one lab test."""
 
     nodeid: str  # as pytest names the test
-    test: str  # its name (labrun.run.trial_id), such as "TestReElection2A"
+    test: str  # its name (labrun.trial_id), such as "TestReElection2A"
     trial: int  # from 0 on
     seed: int  # of this trial
     mode: Mode

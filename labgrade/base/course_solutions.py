@@ -14,8 +14,8 @@ from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labrpc.harness.wording import joined
 from labrun import HOME
+from labrun.installation.description import Piece
 from labrun.installation.lab_files import SOLUTIONS, harness_files
-from labrun.labs.description import Piece
 from labrun.solution.locate import Solution, SolutionError, find
 from labwatch.wording import shown_path
 

@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labrun.labs.description import Lab
-from labrun.labs.own import FILE_NAME
+from labrun.installation.description import Lab
+from labrun.installation.own_lab import FILE_NAME
 from labrun.solution.locate import find
 
 

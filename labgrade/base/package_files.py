@@ -15,7 +15,7 @@ from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from labrun.installation.lab_files import HOME, PACKAGES, SOLUTIONS, STUDENT_PACKAGES, module_of
-from labrun.labs import LABS
+from labrun.installation.labs import LABS
 from labrun.solution.needed_files import files_on_path, imported_by, with_data
 
 ALL_PACKAGES = (*PACKAGES, "labgrade")

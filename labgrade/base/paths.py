@@ -9,7 +9,8 @@ import os
 import site
 from pathlib import Path
 
-from labrun import HOME, TESTS, labs
+from labrun import HOME, TESTS
+from labrun.installation import labs
 from labrun.run.isolated.library_folders import library_folders
 
 _IN_CHECKOUT = (HOME / "pyproject.toml").exists() and (HOME / "tests" / "harness").is_dir()

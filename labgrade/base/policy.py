@@ -56,15 +56,16 @@ from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
 from labrun import PACKAGES
 from labrun.hunt.search import MAX_SHRINK_RUNS
+from labrun.installation.description import Lab, Piece
 from labrun.installation.lab_files import MANIFEST, TOOLS
+from labrun.installation.labs import DEFAULT_LAB
+from labrun.installation.own_lab import FILE_NAME, LabError, own_lab_around
+from labrun.installation.toml_text import parse_toml
 from labrun.installation.version import OLDEST_PYTHON, running_python, version_numbers
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.description import Lab, Piece
-from labrun.labs.own import FILE_NAME, LabError, own_lab_around
-from labrun.report.scoring import DEFAULT_PAPER, NotRun, PaperRules, Policy, Rule, Scoring
+from labrun.record import PaperRules
+from labrun.report.scoring import DEFAULT_PAPER, NotRun, Policy, Rule, Scoring
 from labrun.solution.lab_of_tests import lab_of_name
 from labrun.solution.locate import SolutionError, find
-from labrun.solution.toml_text import parse_toml
 
 Mode = Literal["real", "sim", "race"]
 Kind = Literal["auto", "bwrap", "user", "none"]  # of sandbox (labgrade.sandbox)

@@ -18,7 +18,7 @@ from labgrade.base.scratch import scratch_folder
 from labgrade.base.syllabus import Syllabus
 from labrun import HOME
 from labrun.check.worker.exchange import CollectedTests, worker_arguments
-from labrun.labs.description import Lab
+from labrun.installation.description import Lab
 from labrun.solution.lab_of_tests import notes_on_file, replaces_lab
 
 MAX_OUTPUT = 1000  # characters of pytest's, in an error

@@ -7,9 +7,9 @@ from pathlib import Path
 from labgrade.base.errors import GradingError
 from labgrade.base.paths import lab_tests
 from labrpc.harness.wording import joined
-from labrun.labs import LABS
-from labrun.labs.description import Lab, Part, Piece
-from labrun.labs.own import FILE_NAME, LabError, own_lab_in
+from labrun.installation.description import Lab, Part, Piece
+from labrun.installation.labs import LABS
+from labrun.installation.own_lab import FILE_NAME, LabError, own_lab_in
 
 
 @dataclass(frozen=True)

@@ -50,8 +50,8 @@ from labgrade.submissions.submission import Submission
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.labs import PARTS, lab_of_part
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
+from labrun.installation.labs import PARTS, lab_of_part
 from labrun.record import Record, without_numbers
 from labrun.report.trials_table import table
 from labrun.solution import locate

@@ -11,9 +11,10 @@ from labgrade.base.container import MAX_SECONDS, Container
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.policy import Grading, Kind
 from labrun.installation.cores import usable_cores
+from labrun.installation.labs import DEFAULT_LAB
+from labrun.installation.own_lab import FILE_NAME
 from labrun.installation.version import RELEASE
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.own import FILE_NAME
+from labrun.record import PaperRules
 from labrun.report import scoring
 
 type Commands = argparse._SubParsersAction[argparse.ArgumentParser]
@@ -115,7 +116,7 @@ def _add_grade_command(commands: Commands) -> None:
     )
     add(
         "--paper",
-        choices=get_args(scoring.PaperRules),
+        choices=get_args(PaperRules),
         help="what to do if a trial breaks a rule of the protocol's paper: `off` skips the check, `warn` reports "
         "it, `safety` also fails the trial if it does harm, and `fail` always does "
         f"(default: {DEFAULTS.paper})",

@@ -15,7 +15,7 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import take
 from labgrade.worker.run_folder import RunFolder, Stage
 from labrun.record import Record
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 
 def repeat(options: argparse.Namespace) -> None:

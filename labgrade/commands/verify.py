@@ -27,7 +27,7 @@ from labgrade.store.grades_folder import disk_errors
 from labgrade.students.lateness import Lateness
 from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
 from labrun.report.scoring import Scoring
 from labwatch.wording import listed, shown_path
 

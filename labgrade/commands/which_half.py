@@ -23,9 +23,9 @@ from labgrade.submissions.safe_copy import Refused
 from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import RunFolder
 from labrun.explain.which_half import TRIALS, compare_pieces
-from labrun.labs.description import Piece
-from labrun.run.trial_id import TrialKey
+from labrun.installation.description import Piece
 from labrun.solution.locate import Solution
+from labrun.trial_id import TrialKey
 
 
 def explain_halves(course: Course, graded: Graded, test: str = "") -> Iterator[str]:

@@ -32,11 +32,11 @@ from labgrade.handout.editor_settings import add_debug_test, write_editor_settin
 from labgrade.handout.handout_pages import for_handout
 from labgrade.handout.readme import README, CourseRules, readme_of_own_lab, readme_of_project
 from labgrade.handout.updates import digest_of, is_unchanged, merge, read_manifest
+from labrun.installation.description import Lab
 from labrun.installation.lab_files import MANIFEST, TESTS, TOOLS
+from labrun.installation.labs import LABS
+from labrun.installation.own_lab import FILE_NAME
 from labrun.installation.version import OLDEST_PYTHON, digests_of_harness, digests_of_tests, lab_version, running_python
-from labrun.labs import LABS
-from labrun.labs.description import Lab
-from labrun.labs.own import FILE_NAME
 from labrun.session.command_line.handout import digests_of_apis
 from labwatch.wording import listed
 

@@ -14,7 +14,7 @@ A section whose heading names a part, and a row of a table that names one, appea
 import re
 from collections.abc import Collection
 
-from labrun.labs import DEFAULT_LAB, PARTS, PIECES
+from labrun.installation.labs import DEFAULT_LAB, PARTS, PIECES
 
 _OPTIONS = "|".join(piece.option for piece in PIECES)
 _MAIN_FILE, _USUAL_NAME = DEFAULT_LAB.subject.main_file, DEFAULT_LAB.subject.usual_files[0]

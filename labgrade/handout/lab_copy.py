@@ -9,8 +9,8 @@ from string import Template
 from labgrade.base.package_files import package_files
 from labgrade.base.paths import lab_tests
 from labrun import PACKAGES, TESTS
+from labrun.installation.description import Lab
 from labrun.installation.version import RELEASE
-from labrun.labs.description import Lab
 
 TEMPLATES = Path(__file__).parent / "templates"
 

@@ -16,8 +16,8 @@ from labgrade.base.syllabus import Syllabus
 from labgrade.handout.handout_pages import only_parts
 from labgrade.handout.lab_copy import fill_in, template
 from labrpc.harness.wording import joined
+from labrun.installation.labs import with_parts
 from labrun.installation.version import OLDEST_PYTHON, lab_version, version_numbers
-from labrun.labs import with_parts
 from labrun.report.scoring import Policy, without_confirm
 
 README = "README.md"

@@ -19,7 +19,7 @@ from labgrade.store.decisions import Column, Decision, Status
 from labgrade.store.grades_folder import GROUPS, ROSTER, SETTINGS, FolderSettings, PolicyFile, follow_move
 from labgrade.students.meanings import Meanings
 from labgrade.students.roster_columns import COLUMNS, IGNORE
-from labrun.labs import with_parts
+from labrun.installation.labs import with_parts
 from labrun.report.scoring import POINTS, without_confirm
 
 

@@ -23,7 +23,7 @@ from labgrade.migration.old_folder import OldGrade
 from labgrade.worker.run_folder import MAX_READ, RunFolder, RunPlan, opened
 from labrun.record import Mode, Record, from_line, to_line
 from labrun.report.files import RECORDS
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 REPORTED, ENDED = f"box/report/{RECORDS}", "ended.jsonl"
 PYTHON_IN_REPORT = re.compile(rb'"versions":\s*\{\s*"python":\s*"(3\.\d\d)\.')

@@ -23,13 +23,13 @@ from labgrade.submissions.find_solution import Work
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
 from labrpc.harness.wording import counted
-from labrun.labs import part_in_name
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
+from labrun.installation.labs import part_in_name
 from labrun.record import Cause, Record, without_numbers
 from labrun.report.mistakes import failures_by_mistake
 from labrun.report.scoring import cost_of_hunt, is_charged
 from labrun.report.trials_table import grouped
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from labwatch.wording import listed, one_line, shown
 
 MAX_STAFF_NOTES = 10  # a grade lists this many, and only counts the rest

@@ -46,7 +46,7 @@ from labgrade.submissions.submission import Submission, take
 from labgrade.worker.run_folder import RunFolder, Stage
 from labrun.installation.lab_files import install_command
 from labrun.installation.version import lab_version
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 POLL = 0.5  # s between two checks whether the scheduler is lost
 SCHEDULER_TIMEOUT = 5.0  # s without an answer, after which the scheduler counts as lost

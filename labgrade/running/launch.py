@@ -27,11 +27,11 @@ from labgrade.submissions.given_modules import add_modules
 from labgrade.worker.run_folder import RunFolder, RunPlan, Stage
 from labrun import HOME, PACKAGES
 from labrun.check.worker.exchange import Task, worker_arguments
+from labrun.installation.description import Lab
 from labrun.installation.lab_files import SOLUTIONS
 from labrun.installation.version import lab_version, running_python
-from labrun.labs.description import Lab
 from labrun.record import Mode
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 __all__ = ["Processes", "collect"]
 

@@ -32,7 +32,7 @@ from labgrade.base.errors import GradingError
 from labgrade.base.scratch import replace_file
 from labgrade.students.meanings import NO_MEANINGS, Meanings
 from labgrade.submissions.submission import Submission
-from labrun.solution.toml_text import parse_toml
+from labrun.installation.toml_text import parse_toml
 from labwatch.wording import one_line, shown_path
 
 DIGITS = 12  # of a digest

@@ -13,9 +13,9 @@ from labgrade.store.trial_results import STAGES, Graded
 from labgrade.submissions.installed_packages import packages_for
 from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import Stage
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
 from labrun.report.scoring import Counted, Policy
-from labrun.run.trial_id import TrialKey, hunt_of
+from labrun.trial_id import TrialKey, hunt_of
 
 DIGITS = 16  # of the name of a folder with results
 

@@ -11,7 +11,7 @@ import msgspec
 from labgrade.base.policy import Grading
 from labgrade.base.scratch import update_file
 from labgrade.submissions.submission import DOCUMENTS
-from labrun.labs.own import FILE_NAME
+from labrun.installation.own_lab import FILE_NAME
 from labwatch.wording import listed
 
 CONDITIONS = "conditions.json"

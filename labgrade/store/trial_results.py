@@ -21,7 +21,7 @@ from labgrade.worker.run_folder import RunFolder, RunPlan, Stage
 from labrun.record import COSTLY, Record
 from labrun.report.tally import Tally
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from labwatch.wording import shown
 
 STAGES: tuple[Stage, ...] = ("trials", "scenarios", "hunt")

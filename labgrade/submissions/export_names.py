@@ -12,8 +12,8 @@ from pathlib import Path
 
 from labgrade.platforms import PLATFORMS
 from labgrade.platforms.common import ExportName, HandedInFile
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
+from labrun.installation.labs import DEFAULT_LAB
 
 RESERVED = re.compile(r"(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9¹²³])(\..*)?", re.IGNORECASE)  # by Windows
 GENERAL = {"solution", "submission", "main", "lab", *(Path(file).stem for file in DEFAULT_LAB.subject.usual_files)}

@@ -12,9 +12,9 @@ from typing import NamedTuple
 from labgrade.submissions.safe_copy import MEGABYTE, Refused, SubmissionCopy
 from labgrade.submissions.similar_submissions import long_outlines
 from labrpc.harness.wording import joined
-from labrun.labs import LABS, pieces_from
-from labrun.labs.description import Piece
-from labrun.labs.own import FILE_NAME
+from labrun.installation.description import Piece
+from labrun.installation.labs import LABS, pieces_from
+from labrun.installation.own_lab import FILE_NAME
 from labrun.solution.in_folder import LAB, TooMuchSource
 from labwatch.wording import listed, one_line
 

@@ -16,8 +16,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Protocol
 
+from labrun.installation.description import Piece
 from labrun.installation.lab_files import PICTURES, SCENARIOS
-from labrun.labs.description import Piece
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labrun.solution.in_folder import Folder, parts_of_environment
 from labwatch.wording import one_line

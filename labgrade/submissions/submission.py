@@ -25,8 +25,8 @@ from labgrade.submissions.kept_copy import copy_out, digests_in, is_intact, keep
 from labgrade.submissions.last_attempt import last_attempt
 from labgrade.submissions.safe_copy import Refused, SubmissionCopy
 from labgrade.submissions.submission_copy import copy_submission
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
+from labrun.installation.labs import DEFAULT_LAB
 from labrun.run.isolated.protocol.machine_errors import is_machine_error
 from labwatch.wording import one_line, shown_path, whole_path
 

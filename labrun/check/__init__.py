@@ -9,7 +9,7 @@ jobs           a job is a session of pytest in a worker (labrun.check.worker)
 workers        the processes, each of which runs one job after another
 used_files     the other files on which passes depend, as the workers observe them
 interruptions  signals and changed files, which end the check early
-results        this check's entries and verdicts, and their connection to the store (labrun.check.result_store)
+results        this check's entries and verdicts, and their connection to the store (labrun.session.result_store)
 entries        what a record shows, and which entries belong to one mistake
 listing        the report of each mistake, and their index
 live_view      the output while the check runs: the checklist and the reports

@@ -5,10 +5,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from labrun.check.result_store import StoredResult
-from labrun.labs import PARTS
+from labrun.installation.labs import PARTS
 from labrun.report.scoring import Policy
-from labrun.run.trial_id import TrialId, hunt_of
+from labrun.session.result_store import StoredResult
+from labrun.trial_id import TrialId, hunt_of
 
 MAX_INSPECTED = 3  # tests of a part without a hunt
 

@@ -11,7 +11,7 @@ from labrun.check.checks import Check, SelectedPart
 from labrun.check.worker.exchange import WorkerOutcome
 from labrun.record import without_numbers
 from labrun.report.mistakes import Occurrence, failure_in
-from labrun.report.stored_finding import LEAK, StoredFinding, warning_of
+from labrun.stored_finding import LEAK, StoredFinding, warning_of
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -7,9 +7,10 @@ from typing import Literal, get_args
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS, Check
 from labrun.check.entries import Entry
 from labrun.check.results import Results
-from labrun.report.scoring import Counted, PaperRules, Policy, cost_of_hunt, is_charged
+from labrun.record import PaperRules
+from labrun.report.scoring import Counted, Policy, cost_of_hunt, is_charged
 from labrun.report.tally import Verdict, verdict_of
-from labrun.run.trial_id import hunt_of
+from labrun.trial_id import hunt_of
 
 Cost = Literal["costs points", "may cost points", "costs no points"]
 

@@ -25,8 +25,8 @@ from labrun.check.worker.exchange import (
 from labrun.check.workers import WorkerPool
 from labrun.hunt.scenario import Tried
 from labrun.record import from_line
-from labrun.run.trial_id import TrialKey
 from labrun.session.items.claims import EarlierExplanation
+from labrun.trial_id import TrialKey
 
 # In a worker, these plugins would overwrite the data that the user's last run has saved in pytest's cache.
 UNWANTED_PLUGINS = ("lab terminal", "lfplugin", "nfplugin")

@@ -25,10 +25,10 @@ from labrun.check.checks import (
     WrittenScenario,
     check_for,
 )
-from labrun.check.result_store import SavedScenario, StoredResult
 from labrun.report.scoring import Policy
-from labrun.run.trial_id import hunt_of
 from labrun.session.hunts.checklist import State
+from labrun.session.result_store import SavedScenario, StoredResult
+from labrun.trial_id import hunt_of
 
 EARLIER_FAILURES, MORE_SEEDS = "earlier failures", "more seeds"  # lines of the checklist
 MIN_PASSES = 3  # a guess

@@ -13,15 +13,15 @@ import msgspec
 from labrun.check.checks import HUNT, TESTS, Check, SelectedPart
 from labrun.check.entries import Entry, entries_of
 from labrun.check.queue import Item
-from labrun.check.result_store import ResultStore, StoredResult, kind_of_message
 from labrun.check.worker.exchange import WorkerOutcome
 from labrun.hunt.scenario import Tried
 from labrun.report.mistakes import Level, by_mistake
 from labrun.report.tally import Tally, Verdict, verdict_of
-from labrun.run.trial_id import portable
 from labrun.run.watchers.polling import Polling
 from labrun.session.hunts.checklist import State
 from labrun.session.items.claims import EarlierExplanation
+from labrun.session.result_store import ResultStore, StoredResult, kind_of_message
+from labrun.trial_id import portable
 
 MAX_NOTES = 20
 

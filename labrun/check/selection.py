@@ -9,19 +9,19 @@ from pathlib import Path
 import pytest
 
 from labrun.check.checks import SelectedPart, WrittenScenario, name_in_check
-from labrun.check.result_store import StoredSolution, digest
 from labrun.check.results import CodeUnderTest
 from labrun.hunt.plan import hunts_of
+from labrun.installation.description import Lab, Part
+from labrun.installation.labs import LABS
+from labrun.installation.own_lab import FILE_NAME
 from labrun.installation.version import lab_version, running_python
-from labrun.labs import LABS
-from labrun.labs.description import Lab, Part
-from labrun.labs.own import FILE_NAME
-from labrun.labs.tools import tools_of
 from labrun.report.scoring import Policy
+from labrun.run.tools import tools_of
 from labrun.session.command_line.collection import names_in_part
 from labrun.session.command_line.pytest_settings import setting_words
 from labrun.session.command_line.settings import get_settings
 from labrun.session.items.identities import TRIAL
+from labrun.session.result_store import StoredSolution, digest
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.needed_files import files_of_test
 

@@ -18,7 +18,6 @@ from labrun.check.jobs import Job, RunningJob
 from labrun.check.junit import junit_reports
 from labrun.check.live_view import LiveView
 from labrun.check.queue import ItemMaker
-from labrun.check.result_store import store_of
 from labrun.check.results import Results
 from labrun.check.runner import Runner
 from labrun.check.screen import CheckSummary
@@ -27,7 +26,7 @@ from labrun.check.used_files import UsedFiles
 from labrun.check.workers import WorkerPool
 from labrun.installation import pytest_internals
 from labrun.installation.cores import usable_cores
-from labrun.labs import LABS
+from labrun.installation.labs import LABS
 from labrun.report.code_rows import colour_code
 from labrun.report.sections import FULL_HEIGHT
 from labrun.session.command_line.collection import is_named, unstarted_labs
@@ -38,6 +37,7 @@ from labrun.session.command_line.seeds import begin_run
 from labrun.session.command_line.settings import get_settings, terminal_width
 from labrun.session.hunts.checklist import ChecklistLine
 from labrun.session.items.identities import TRIAL, WITHOUT_FIXTURE, Selection
+from labrun.session.result_store import store_of
 from labrun.solution.dismissals import dismissals_in
 from labrun.solution.stateless_modules import may_keep_state
 from labwatch.wording import listed

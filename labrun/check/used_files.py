@@ -19,9 +19,9 @@ from typing import Protocol
 
 from labrun.check.checks import SelectedPart
 from labrun.check.interruptions import Interruptions, stamp_of
-from labrun.check.result_store import ResultStore, Use, UsedFile
 from labrun.check.results import CodeUnderTest
 from labrun.check.worker.exchange import FileUse
+from labrun.session.result_store import ResultStore, Use, UsedFile
 
 # In place of a digest:
 MISSING = "missing"

@@ -16,10 +16,10 @@ from typing import NamedTuple
 from labrpc.harness.failures import LabFailure
 from labrun.explain.reruns import rerun
 from labrun.record import cause_of
-from labrun.report.stored_finding import NO_FAILURE, StoredFinding, likely_cause
 from labrun.run.busy_machine import TooBusy
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_settings import LabTest
+from labrun.stored_finding import NO_FAILURE, StoredFinding, likely_cause
 from labwatch.findings.finding import no_cause, no_facts
 from labwatch.wording import shown
 

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from labrun.explain.sanitizing import sanitize_facts
-from labrun.report.stored_finding import Excerpt, Mark, Note, Statement
+from labrun.stored_finding import Excerpt, Mark, Note, Statement
 from labwatch.findings.control_flow import ControlFlow, flow_in_recording, flow_in_visit, flow_up_to
 from labwatch.source.outline import FunctionOutline, OutlineRow, outline_around
 from labwatch.wording import one_line

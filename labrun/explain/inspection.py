@@ -6,9 +6,9 @@ A mistake may take hundreds of trials to fail a test, but its wrong step is in t
 from typing import NamedTuple
 
 from labrun.explain.stored_form import store_wrong_step
-from labrun.report.stored_finding import StoredFinding
 from labrun.run.evidence import has_facts
 from labrun.run.trial_result import TrialResult
+from labrun.stored_finding import StoredFinding
 from labwatch.findings.finding import Finding
 from labwatch.source import Line
 from labwatch.wording import shown

@@ -4,7 +4,7 @@ import re
 from collections.abc import Iterable
 
 from labrpc.harness.config import TIME_LIMIT
-from labrun.report.stored_finding import FoundBy, StoredFinding
+from labrun.stored_finding import FoundBy, StoredFinding
 from labsim.modules.time_shims import CLOCK_STARTS
 from labwatch import Journal
 from labwatch.findings.finding import Family, Finding

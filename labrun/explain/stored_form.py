@@ -6,9 +6,9 @@ from dataclasses import replace
 from labrun.explain.excerpts import make_excerpts
 from labrun.explain.sanitizing import sanitize_facts, stored
 from labrun.record import cause_of, is_harm
-from labrun.report.stored_finding import CALLS, NO_FAILURE, CallChain, ShownCode, StoredFinding, likely_cause
 from labrun.run.evidence import has_facts, line_at
 from labrun.run.trial_result import TrialResult
+from labrun.stored_finding import CALLS, NO_FAILURE, CallChain, ShownCode, StoredFinding, likely_cause
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.fact import Fact, first_facts, in_order_of_time
 from labwatch.findings.finding import LAST_SET, Finding, Stack, no_cause, no_facts

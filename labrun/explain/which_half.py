@@ -7,7 +7,7 @@ Other code makes another schedule, so each combination runs with several seeds.
 from collections.abc import Callable, Collection, Sequence
 
 from labrpc.harness.wording import joined
-from labrun.labs.description import Lab, Piece
+from labrun.installation.description import Lab, Piece
 
 TRIALS = 5  # of each combination, unless an earlier one fails
 

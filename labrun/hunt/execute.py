@@ -23,13 +23,13 @@ from labrun.hunt.walks import FINISH, tidy
 from labrun.hunt.written import Learned, Written
 from labrun.record import Cause, cause_of, is_harm, message_of, without_numbers
 from labrun.run.stalls import StallLine
-from labrun.run.trial_id import hunt_of
 from labrun.run.trial_result import MAX_FILES, TrialResult
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import TrialSettings, Window
 from labrun.run.watchers.rule_check import PaperBroken
 from labrun.solution.locate import SolutionError
 from labrun.solution.solutions import Solutions
+from labrun.trial_id import hunt_of
 from labsim import Unsupported
 from labsim.scheduler.core import Schedule
 from labwatch.source import Source

@@ -1,1 +1,1 @@
-"""This copy of the lab: its folders, its files, its version, and the pytest and the cores that it finds."""
+"""This copy of the lab: its folders, its files, its labs, its version, and the pytest and the cores that it finds."""

@@ -8,10 +8,10 @@ import importlib.util
 from collections.abc import Iterable
 from pathlib import Path
 
+from labrun.installation.description import Lab
 from labrun.installation.home import HOME as HOME
 from labrun.installation.home import TESTS as TESTS
-from labrun.labs import LABS, PIECES
-from labrun.labs.description import Lab
+from labrun.installation.labs import LABS, PIECES
 
 STUDENT_PACKAGES = tuple(lab.package for lab in LABS)
 """The packages into which students put their own modules."""

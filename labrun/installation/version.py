@@ -1,20 +1,19 @@
-"""The versions of the lab and of Python, and digests of solutions, for records."""
+"""The versions of the lab and of Python, for records."""
 
 import functools
 import hashlib
 import json
-import os
 import sys
 from pathlib import Path
 
 from labrun.check_python import OLDEST
 from labrun.installation.lab_files import HOME, MANIFEST, TESTS, harness_files
-from labrun.labs import PARTS
-from labrun.solution import pinned_files
+from labrun.installation.labs import PARTS
 
 RELEASE = "2.1.0"
-OLDEST_PYTHON = "{}.{}".format(*OLDEST)
 """The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""
+
+OLDEST_PYTHON = "{}.{}".format(*OLDEST)
 
 
 def running_python() -> str:
@@ -58,13 +57,3 @@ def _digests_in_manifest(key: str) -> dict[str, str]:
 
 def digest_of_text(file: Path) -> str:
     return hashlib.sha256(file.read_bytes().replace(b"\r\n", b"\n")).hexdigest()
-
-
-def digest_of(solution: Path) -> str:
-    """A digest of the names and contents of a solution's Python files."""
-    files = [solution] if pinned_files.exists(solution) else pinned_files.modules_below(solution)
-    whole = hashlib.sha256()
-    for file in files:
-        name = os.fsencode(file.relative_to(solution.parent))
-        whole.update(name + b"\0" + hashlib.sha256(pinned_files.read(file)).digest())
-    return whole.hexdigest()

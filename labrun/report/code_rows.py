@@ -15,7 +15,7 @@ import pytest
 
 from labrun.installation.pytest_internals import highlight
 from labrun.report.sentences import short_ids
-from labrun.report.stored_finding import CallChain, Excerpt, Note, Statement
+from labrun.stored_finding import CallChain, Excerpt, Note, Statement
 
 GUTTER = len("  233 | ")
 MIN_WIDTH = 30  # characters beside the gutter

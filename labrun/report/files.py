@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
-from labrun.installation.version import digest_of, lab_version
+from labrun.installation.version import lab_version
 from labrun.record import SCHEMA, Kind, Record, to_line
+from labrun.solution.pinned_files import digest_of
 from labwatch.wording import cut
 
 RECORDS = "records.jsonl"

@@ -17,7 +17,7 @@ from dataclasses import dataclass, replace
 from typing import Literal, NamedTuple
 
 from labrun.record import WRONG_RESULTS, Kind, Record, without_numbers
-from labrun.report.stored_finding import Excerpt, StoredFinding
+from labrun.stored_finding import Excerpt, StoredFinding
 
 MAX_SYMPTOM = 60  # characters; the rest of a message has mostly values
 

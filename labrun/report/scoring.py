@@ -14,13 +14,10 @@ from typing import Any, Literal, NamedTuple
 
 import msgspec
 
-from labrun.record import Record
+from labrun.record import PaperRules, Record
 
 Rule = Literal["all", "share"]
 NotRun = Literal["fail", "leave out"]
-PaperRules = Literal["off", "warn", "safety", "fail"]
-"""The settings for a broken rule of the paper, the mildest first. With "safety", only harm fails the trial, and any
-other broken rule is a warning."""
 DEFAULT_PAPER: PaperRules = "safety"
 POINTS = 10.0  # for each test, unless the policy says otherwise
 

@@ -13,7 +13,7 @@ from typing import NamedTuple
 from labrun.record import Record
 from labrun.report.code_rows import chain_rows, excerpt_rows, note_rows
 from labrun.report.sentences import count_rows, short_ids, split_message, wrap
-from labrun.report.stored_finding import CALLS, Excerpt, ShownCode, Statement, StoredFinding
+from labrun.stored_finding import CALLS, Excerpt, ShownCode, Statement, StoredFinding
 
 Section = tuple[str, str]  # title and text
 

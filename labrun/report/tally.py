@@ -7,7 +7,7 @@ from typing import Literal
 
 from labrun.record import Record
 from labrun.report.scoring import Counted
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 Verdict = Literal["passed", "warning", "rule", "unsafe", "race", "duty", "failure"]
 """The worst thing in a trial. All but the last have passed the test's own checks, and a policy says what they cost."""

@@ -5,12 +5,10 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from labrpc.harness.wording import counted
-from labrun.record import Kind, Record, without_numbers
+from labrun.record import LOAD_REMEDY, Kind, Record, without_numbers
 from labrun.report.mistakes import failures_by_mistake
 from labrun.report.tally import Tally
 from labwatch.wording import shown_seeds
-
-LOAD_REMEDY = "use a smaller -n, close other programs, or add --sim"
 
 
 def trials_table(records: Iterable[Record], width: int | None = None) -> list[str]:

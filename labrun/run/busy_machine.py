@@ -16,8 +16,7 @@ import pytest
 
 from labrpc.harness.config import TIME_LIMIT
 from labrpc.harness.failures import FailureKind, LabFailure, kind_of
-from labrun.record import Cause, cause_of, is_harm, message_of
-from labrun.report.trials_table import LOAD_REMEDY
+from labrun.record import LOAD_REMEDY, Cause, cause_of, is_harm, message_of
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import TrialRun
 from labwatch.findings.finding import FLOOD

@@ -10,7 +10,7 @@ from types import ModuleType
 from typing import Any
 
 from labrun.installation.lab_files import harness_of
-from labrun.labs import DEFAULT_LAB
+from labrun.installation.labs import DEFAULT_LAB
 from labrun.solution.load import add_entry_points, check_imports, check_offers, load_error
 from labrun.solution.locate import Solution
 from labsim import SimulationError, World

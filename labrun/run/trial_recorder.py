@@ -7,8 +7,8 @@ from pathlib import Path
 from types import CodeType, ModuleType
 from typing import Any, cast
 
-from labrun.labs.description import EntryPoint
-from labrun.labs.tools import Tools
+from labrun.installation.description import EntryPoint
+from labrun.run.tools import Tools
 from labrun.run.watchers.wait_recorder import WaitRecorder
 from labrun.solution import pinned_files
 from labsim import World

@@ -22,9 +22,9 @@ from labwatch.source import SelfDeadlock, Source
 from labwatch.source.lines import CallSite
 
 if TYPE_CHECKING:
-    from labrun.report.stored_finding import Excerpt
     from labrun.run.stalls import SimulatedStalls
     from labrun.run.watchers.locked_sleeps import LockedSleep
+    from labrun.stored_finding import Excerpt
     from labsim.race.report import Race
     from labsim.scheduler.wait_sampler import WakeUps
     from labwatch.state.recording import Recording

@@ -18,7 +18,7 @@ from typing import Any
 from labrpc.harness.config import Config
 from labrpc.harness.observer import TrialObserver
 from labrun.harness.trial import SupervisedTrial
-from labrun.labs.description import EntryPoint
+from labrun.installation.description import EntryPoint
 from labrun.record import is_harm
 from labrun.run.hiding import no_output
 from labrun.run.trial_result import Observations, RaceFound, TrialResult, new_rule_check

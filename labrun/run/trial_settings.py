@@ -12,14 +12,14 @@ from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
+from labrun.installation.description import Lab
 from labrun.installation.lab_files import harness_of
-from labrun.labs import PARTS, part_in_name
-from labrun.labs.description import Lab
-from labrun.labs.tools import Tools, tools_of
-from labrun.report.scoring import PaperRules
-from labrun.run.trial_id import hunt_of
+from labrun.installation.labs import PARTS, part_in_name
+from labrun.record import PaperRules
+from labrun.run.tools import Tools, tools_of
 from labrun.solution.dismissals import dismissals_in
 from labrun.solution.solutions import Solutions
+from labrun.trial_id import hunt_of
 
 if TYPE_CHECKING:
     from labrpc.harness.config import Config

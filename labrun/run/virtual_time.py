@@ -30,8 +30,8 @@ from labrun import HOME, LAB
 from labrun.guards.integrity import SavedAttributes, refuse_changes
 from labrun.guards.output_capture import OutputCapture
 from labrun.guards.refused_calls import exit_refused, replaced
+from labrun.installation.description import EntryPoint
 from labrun.installation.lab_files import ATTACHED
-from labrun.labs.description import EntryPoint
 from labrun.record import cause_of
 from labrun.run.floods import FloodWatch
 from labrun.run.hiding import no_output

@@ -19,6 +19,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
+from labrun.installation.description import Piece
 from labrun.installation.lab_files import (
     HOME,
     LAB_MODULES,
@@ -29,11 +30,10 @@ from labrun.installation.lab_files import (
     has_references,
     module_of,
 )
-from labrun.labs import LABS, PIECES
-from labrun.labs.description import Piece
+from labrun.installation.labs import LABS, PIECES
+from labrun.installation.toml_text import parse_toml
 from labrun.solution.needed_files import imported_by, with_modules
 from labrun.solution.parsed_file import Outline, ParsedFile, outline_of
-from labrun.solution.toml_text import parse_toml
 
 LAB = frozenset((*PACKAGES, "labgrade", "tests", "conftest"))
 """The names of the lab's own packages and modules."""

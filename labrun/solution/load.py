@@ -19,7 +19,7 @@ from pathlib import Path
 from types import ModuleType
 
 from labrun.installation.lab_files import LAB_MODULES
-from labrun.labs import LABS, PIECES
+from labrun.installation.labs import LABS, PIECES
 from labrun.solution import package_names, pinned_files
 from labrun.solution.imports import aliases, solution_finders
 from labrun.solution.libraries import own_libraries

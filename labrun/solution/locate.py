@@ -17,9 +17,9 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from labrun.installation.description import Piece
 from labrun.installation.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGES, TESTS
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.description import Piece
+from labrun.installation.labs import DEFAULT_LAB
 from labrun.solution import pinned_files
 from labrun.solution.needed_files import imported_by, with_data, with_modules
 

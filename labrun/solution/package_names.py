@@ -17,9 +17,9 @@ from importlib.machinery import FileFinder, ModuleSpec, PathFinder
 from pathlib import Path
 from types import ModuleType
 
+from labrun.installation.description import Lab
 from labrun.installation.lab_files import HOME, PACKAGES
-from labrun.labs import LABS
-from labrun.labs.description import Lab
+from labrun.installation.labs import LABS
 from labrun.solution.imports import LOADERS
 
 

@@ -5,6 +5,7 @@ solution's source reads it through this module or through `linecache`, and never
 """
 
 import contextlib
+import hashlib
 import io
 import linecache
 import os
@@ -69,3 +70,13 @@ class PinnedLoader(SourceFileLoader):
         if self.path in PINNED:
             return self.source_to_code(PINNED[self.path], self.path)
         return super().get_code(fullname)
+
+
+def digest_of(solution: Path) -> str:
+    """A digest of the names and contents of a solution's Python files."""
+    files = [solution] if exists(solution) else modules_below(solution)
+    whole = hashlib.sha256()
+    for file in files:
+        name = os.fsencode(file.relative_to(solution.parent))
+        whole.update(name + b"\0" + hashlib.sha256(read(file)).digest())
+    return whole.hexdigest()

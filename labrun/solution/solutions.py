@@ -7,9 +7,9 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from labrun.installation.description import Lab, Piece
 from labrun.installation.lab_files import has_references
-from labrun.labs import LABS
-from labrun.labs.description import Lab, Piece
+from labrun.installation.labs import LABS
 from labrun.solution.locate import Solution, find
 
 

@@ -83,7 +83,7 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     first, *others = [line for line in map(decode_line, lines) if line is not None] or [None]
     head = read_head(first)
     if narrator is None:
-        from labrun.labs.tools import narrator_of  # labwatch knows no protocol, and this caller has only a file
+        from labrun.run.tools import narrator_of  # labwatch knows no protocol, and this caller has only a file
 
         narrator = narrator_of(head.protocol)
     return _page(head, read_events(others, head.unsent), recording, narrator)

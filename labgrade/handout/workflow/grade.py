@@ -107,7 +107,7 @@ def failed_scenarios(
         return {}
     from labrun.check.worker.exchange import Task, worker_arguments
     from labrun.report.scoring import cost_of_hunt, is_charged
-    from labrun.run.trial_id import TrialKey, hunt_of
+    from labrun.trial_id import TrialKey, hunt_of
 
     earned: dict[str, float] = {}  # by part
     for test, score in scores.items():

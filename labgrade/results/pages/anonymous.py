@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from labgrade.results.grades import Grade
 from labgrade.submissions.export_names import names_a_person, parse_name, without_suffix
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
 
 FILE = re.compile(r"""[^\s'"(),:]+\.(?:py|zip|tar|gz|tgz)\b""")
 KEPT_NOTICE = "The gradebook has a different grade for a student of this submission, and that grade counts."

@@ -18,11 +18,11 @@ from typing import Any
 import msgspec
 
 from labrun.check.interruptions import Stamp
-from labrun.check.result_store import SavedScenario
 from labrun.record import Record
-from labrun.run.trial_id import TrialId, TrialKey
 from labrun.run.watchers.polling import Polling
 from labrun.session.items.claims import EarlierExplanation
+from labrun.session.result_store import SavedScenario
+from labrun.trial_id import TrialId, TrialKey
 
 TASK, CURRENT, OUTCOMES, LISTING = "task.json", "current", "outcomes.jsonl", "listing.json"
 UNEXPLAINED, FILE_USES = "unexplained", "files.jsonl"

@@ -9,7 +9,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from labrun.check.result_store import SavedScenario
 from labrun.check.worker.exchange import (
     CURRENT,
     OPTION,
@@ -24,14 +23,15 @@ from labrun.check.worker.file_observer import observe_files
 from labrun.hunt.scenario import Tried
 from labrun.installation import pytest_internals
 from labrun.record import Record, to_line
-from labrun.run.trial_id import TrialKey
 from labrun.session.command_line.seeds import Seeds
 from labrun.session.command_line.settings import get_settings, report_folder
 from labrun.session.items import RUNNER, WORKER
 from labrun.session.items.claims import claims_of
 from labrun.session.items.identities import TRIAL, WITHOUT_FIXTURE, has_lab_fixture, trial_of
 from labrun.session.items.outcomes import substitute_record
+from labrun.session.result_store import SavedScenario
 from labrun.session.terminal.terminal_details import details_of
+from labrun.trial_id import TrialKey
 from labwatch.wording import shown
 
 EXPECTS_FAILURE = "is marked with xfail, so it cannot give a verdict"

@@ -1,7 +1,7 @@
 """The description of lab 3, a key/value service on Raft."""
 
+from labrun.installation.description import EntryPoint, File, Lab, Part, Piece, sign_of_saved_scenario
 from labrun.installation.home import HOME, TESTS
-from labrun.labs.description import EntryPoint, File, Lab, Part, Piece, sign_of_saved_scenario
 from labrun.labs.raft import description as lab2
 
 SERVICE = Piece(

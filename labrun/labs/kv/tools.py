@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from labrun.labs.service.tools import ServiceTools
-from labrun.labs.tools import Diagnostics
+from labrun.run.tools import Diagnostics
 
 if TYPE_CHECKING:
     from labrun.hunt.plan import Plan

@@ -1,7 +1,7 @@
 """The description of lab 2, Raft."""
 
+from labrun.installation.description import EntryPoint, File, Lab, Part, Piece
 from labrun.installation.home import HOME, TESTS
-from labrun.labs.description import EntryPoint, File, Lab, Part, Piece
 
 RAFT = Piece(
     name="Raft",

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
-from labrun.labs.tools import Diagnostics, Tools
+from labrun.run.tools import Diagnostics, Tools
 from labrun.run.watchers.rule_check import HarmRules, RuleSet
 
 if TYPE_CHECKING:

@@ -3,8 +3,8 @@
 Each part has its own description, because the parts differ in their pieces and in their harness.
 """
 
+from labrun.installation.description import EntryPoint, File, Lab, Part, Piece, sign_of_saved_scenario
 from labrun.installation.home import HOME, TESTS
-from labrun.labs.description import EntryPoint, File, Lab, Part, Piece, sign_of_saved_scenario
 from labrun.labs.kv import description as lab3
 from labrun.labs.raft import description as lab2
 

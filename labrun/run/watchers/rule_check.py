@@ -15,8 +15,8 @@ from types import ModuleType
 from typing import Any, NamedTuple, Protocol
 
 from labrpc import Request
-from labrun.report.scoring import PaperRules
-from labrun.report.stored_finding import StoredFinding
+from labrun.record import PaperRules
+from labrun.stored_finding import StoredFinding
 from labwatch import Journal
 from labwatch.findings.finding import HINT, Finding
 from labwatch.groups import Rules, RulesOfGroups

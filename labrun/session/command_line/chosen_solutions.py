@@ -5,14 +5,15 @@ from pathlib import Path
 
 import pytest
 
+from labrun.installation.description import Lab, Piece
 from labrun.installation.lab_files import has_references
-from labrun.labs import DEFAULT_LAB, LABS, PIECES, own
-from labrun.labs.description import Lab, Piece
+from labrun.installation.labs import DEFAULT_LAB, LABS, PIECES
+from labrun.installation.own_lab import FILE_NAME, OPTION
 from labrun.session.command_line.options import get_option, words_of
 from labrun.solution.locate import Solution, find
 from labrun.solution.solutions import Solutions
 
-SOLUTION_OPTIONS = (*(piece.option for piece in PIECES), own.OPTION)
+SOLUTION_OPTIONS = (*(piece.option for piece in PIECES), OPTION)
 
 _OWN_LAB = pytest.StashKey[Lab | None]()
 
@@ -111,12 +112,12 @@ def main_lab(config: pytest.Config) -> Lab:
     named = [lab for lab in LABS if get_option(config, lab.subject.option)]
     if lab := own_lab(config):
         if named:
-            raise pytest.UsageError(f"{named[0].subject.option} does not apply to {lab.name}: write {own.OPTION}")
+            raise pytest.UsageError(f"{named[0].subject.option} does not apply to {lab.name}: write {OPTION}")
         return lab
-    if get_option(config, own.OPTION):
+    if get_option(config, OPTION):
         usual = DEFAULT_LAB.subject
         raise pytest.UsageError(
-            f"{own.OPTION} needs a lab with a {own.FILE_NAME}: run pytest in its folder, or for a {usual.name} write "
+            f"{OPTION} needs a lab with a {FILE_NAME}: run pytest in its folder, or for a {usual.name} write "
             f"{usual.option}"
         )
     return named[-1] if named else DEFAULT_LAB

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from labrun import HOME, TESTS
-from labrun.labs import DEFAULT_LAB, LABS, PARTS, PIECES
-from labrun.labs.description import Lab
-from labrun.labs.own import own_lab_around
+from labrun.installation.description import Lab
+from labrun.installation.labs import DEFAULT_LAB, LABS, PARTS, PIECES
+from labrun.installation.own_lab import own_lab_around
 from labrun.session.command_line.chosen_solutions import is_chosen, own_lab
 from labrun.session.command_line.editor import is_in_editor
 from labrun.session.command_line.handout import handout_folder, is_begun, later_labs

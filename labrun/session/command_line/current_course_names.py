@@ -4,13 +4,13 @@ import re
 
 import pytest
 
-from labrun.labs import DEFAULT_LAB, PARTS, lab_of_part
-from labrun.labs.description import Piece
-from labrun.run.trial_id import TrialId, hunt_of
+from labrun.installation.description import Piece
+from labrun.installation.labs import DEFAULT_LAB, PARTS, lab_of_part
 from labrun.session.command_line import shell
 from labrun.session.command_line.chosen_solutions import SOLUTION_OPTIONS, is_chosen, own_lab
 from labrun.session.command_line.collection import names_in_part, selecting_text
 from labrun.session.command_line.options import words_of
+from labrun.trial_id import TrialId, hunt_of
 
 CURRENT_PARTS = {name: part for part in PARTS.values() for name in part.current_names}
 """The lab's part for each name on the current pages."""

@@ -8,11 +8,12 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from labrun.installation.description import Lab
 from labrun.installation.lab_files import HOME, MANIFEST
+from labrun.installation.labs import LABS, with_parts
 from labrun.installation.version import digest_of_text
-from labrun.labs import LABS, with_parts
-from labrun.labs.description import Lab
-from labrun.report.scoring import DEFAULT_PAPER, PaperRules, Policy
+from labrun.record import PaperRules
+from labrun.report.scoring import DEFAULT_PAPER, Policy
 
 
 def handout_folder(config: pytest.Config) -> Path | None:

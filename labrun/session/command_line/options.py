@@ -11,10 +11,10 @@ from typing import Any, get_args
 import pytest
 
 from labrun.hunt.amount import Amount
-from labrun.installation import pytest_internals
+from labrun.installation import own_lab, pytest_internals
 from labrun.installation.lab_files import has_references
-from labrun.labs import LABS, PIECES, own
-from labrun.report.scoring import PaperRules
+from labrun.installation.labs import LABS, PIECES
+from labrun.record import PaperRules
 from labrun.session.command_line.handout import default_paper, later_labs
 
 RACE_SHARE = 0.02  # finds nearly all races within twenty seeds, and costs little time
@@ -89,7 +89,7 @@ FLAG: dict[str, Any] = {"action": "store_true"}
 
 OPTIONS: dict[str, dict[str, Any]] = {
     **{piece.option: {"metavar": "PATH", "help": piece.help} for piece in PIECES},
-    own.OPTION: {"metavar": "PATH", "help": own.HELP},
+    own_lab.OPTION: {"metavar": "PATH", "help": own_lab.HELP},
     "--check": {
         "metavar": "SECONDS",
         "nargs": "?",

@@ -7,14 +7,13 @@ import pytest
 
 from labrun import TESTS
 from labrun.installation.lab_files import has_references
-from labrun.record import Cause
-from labrun.report.scoring import PaperRules
-from labrun.run.trial_id import TrialId, id_of_trial
+from labrun.record import Cause, PaperRules
 from labrun.session.command_line import shell
 from labrun.session.command_line.handout import default_paper
 from labrun.session.command_line.options import get_option, words_of
 from labrun.session.command_line.pytest_settings import relative_path, timeout_words
 from labrun.session.command_line.settings import Settings, get_settings
+from labrun.trial_id import TrialId, id_of_trial
 
 OPTIONS_OF_TRIAL = ("--race", "--race-share", "--isolate", "--sim-check", "--sim", "--inspect", "--schedule")
 """The options that change how a trial runs or ends."""

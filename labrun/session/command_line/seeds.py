@@ -11,10 +11,10 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from labrun.check.result_store import LastRun, ResultStore, store_of
-from labrun.run.trial_id import TrialId, function_in, portable
 from labrun.session.command_line.editor import is_in_editor
 from labrun.session.command_line.options import get_option
+from labrun.session.result_store import LastRun, ResultStore, store_of
+from labrun.trial_id import TrialId, function_in, portable
 
 MAX_SEED = 2**31
 FAILURES_FIRST = ("failedfirst", "stepwise", "stepwise_skip", "stepwise_reset")  # pytest's names for --ff and --sw
@@ -27,7 +27,7 @@ class Seeds:
     """The seeds of a run's trials.
 
     `first` is the seed of trial 0, and each further trial adds 1. With `--seed failed`, and in a worker of --check or
-    of the grader, `only` has the trials that run, by the name or the address of their test (labrun.run.trial_id).
+    of the grader, `only` has the trials that run, by the name or the address of their test (labrun.trial_id).
 
     --lf, --ff and --sw repeat failures of several runs. So `failed` has the seed of each trial's last failure.
     """

@@ -16,12 +16,10 @@ from typing import TYPE_CHECKING, NoReturn
 import pytest
 
 from labrun.hunt.amount import Amount
+from labrun.installation.description import Lab
 from labrun.installation.lab_files import PICTURES, SCENARIOS, has_references
 from labrun.installation.version import RELEASE
-from labrun.labs.description import Lab
-from labrun.record import Mode
-from labrun.report.scoring import PaperRules
-from labrun.run.trial_id import TrialId
+from labrun.record import Mode, PaperRules
 from labrun.session.command_line import shell
 from labrun.session.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
 from labrun.session.command_line.handout import default_paper, handout_folder, refuse_changed_api
@@ -38,6 +36,7 @@ from labrun.session.command_line.pytest_settings import ALREADY_IMPORTED, given_
 from labrun.session.command_line.seeds import Seeds, read_seeds
 from labrun.solution import locate
 from labrun.solution.locate import Solution
+from labrun.trial_id import TrialId
 
 if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule

@@ -16,12 +16,12 @@ from pathlib import Path
 from types import CodeType, FrameType, ModuleType
 from typing import Any, NamedTuple
 
-from labrun.report.stored_finding import Excerpt
 from labrun.run.hiding import no_output
 from labrun.run.trial_recorder import parse_for_hooks
 from labrun.run.trial_run import new_run
 from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution import pinned_files
+from labrun.stored_finding import Excerpt
 from labsim.race.added_names import add_builtins
 from labsim.scheduler.thread_exit import untraced
 from labwatch.stacks.threads import server_at

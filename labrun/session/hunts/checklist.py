@@ -10,11 +10,11 @@ import pytest
 from labrpc.harness.wording import counted
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.written import Written
-from labrun.labs import PARTS, lab_of_part
+from labrun.installation.labs import PARTS, lab_of_part
 from labrun.record import Record
 from labrun.report.mistakes import failure_in
-from labrun.run.trial_id import TrialId
 from labrun.session.terminal.terminal_details import NOT_RUN, Coverage, details_of
+from labrun.trial_id import TrialId
 
 State = Literal["passed", "not reached", "with a warning", "FAILED", "not run"]
 STATES: tuple[State, ...] = ("FAILED", "with a warning", "passed", "not reached", "not run")  # as a line lists them

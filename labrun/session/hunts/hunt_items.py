@@ -11,8 +11,7 @@ import pytest
 
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.written import Subject
-from labrun.labs.description import Lab
-from labrun.run.trial_id import TrialId, hunt_of, id_of_trial
+from labrun.installation.description import Lab
 from labrun.session.command_line.collection import hunted_parts, wanted_labs
 from labrun.session.command_line.options import get_option
 from labrun.session.hunts.hunt_runner import HuntFailure, HuntRunner
@@ -21,6 +20,7 @@ from labrun.session.hunts.worker_hunts import CheckHunt, GradedHunt, GradedScena
 from labrun.session.items import RUNNER, WORKER
 from labrun.session.items.identities import TRIAL
 from labrun.solution.locate import SolutionError
+from labrun.trial_id import TrialId, hunt_of, id_of_trial
 from labsim import Unsupported
 
 __tracebackhide__ = True

@@ -22,7 +22,6 @@ import pytest
 
 from labrpc.harness.failures import kind_of
 from labrpc.harness.wording import counted
-from labrun.check.result_store import SavedScenario, digest
 from labrun.explain import explain
 from labrun.explain.differences import describe_difference, ending_of, first_difference
 from labrun.explain.reruns import try_without_stalls
@@ -31,9 +30,8 @@ from labrun.hunt.execute import Outcome, Target
 from labrun.hunt.printing import as_test
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.search import Hunt, HuntFinding
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.record import Record, cause_of, facts_of, message_of
-from labrun.report.stored_finding import NO_FAILURE, warning_of
 from labrun.run.hiding import no_output
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import run_trial
@@ -46,6 +44,8 @@ from labrun.session.items.claims import EarlierExplanation, claims_of
 from labrun.session.items.identities import TRIAL
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.unexplained import keep_unexplained, plain_failure
+from labrun.session.result_store import SavedScenario, digest
+from labrun.stored_finding import NO_FAILURE, warning_of
 from labsim.scheduler.thread_exit import untraced
 from labwatch.stacks.threads import Place
 from labwatch.wording import shown

@@ -13,12 +13,10 @@ from types import FrameType
 import pytest
 
 from labrpc.harness.wording import counted
-from labrun.check.result_store import StoredResult, StoredSolution, store_of
 from labrun.guards.debugger_calls import debugger_replaced
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Outcome
 from labrun.hunt.search import Hunt
-from labrun.report.stored_finding import StoredFinding, first_wrong_step
 from labrun.run.trial_run import new_run
 from labrun.run.trial_settings import LabTest, Window
 from labrun.session.command_line.collection import is_named
@@ -28,8 +26,10 @@ from labrun.session.hunts.budget import budget_of
 from labrun.session.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.session.items.identities import TRIAL
 from labrun.session.items.judging import is_debugger_exit
+from labrun.session.result_store import StoredResult, StoredSolution, store_of
 from labrun.session.terminal.terminal_details import NOT_RUN, Coverage
 from labrun.solution.locate import SolutionError
+from labrun.stored_finding import StoredFinding, first_wrong_step
 from labsim import Unsupported
 from labwatch.wording import shown
 

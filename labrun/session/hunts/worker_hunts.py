@@ -2,7 +2,6 @@
 
 import pytest
 
-from labrun.check.result_store import SavedScenario
 from labrun.explain import explain
 from labrun.hunt.execute import Outcome
 from labrun.hunt.harm import is_off_topic, on_topic_wrong_step
@@ -10,14 +9,15 @@ from labrun.hunt.plan import hunts_of
 from labrun.hunt.scenario import Tried
 from labrun.hunt.search import Hunt
 from labrun.hunt.written import Written
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.record import COSTLY
-from labrun.report.stored_finding import warning_of
 from labrun.session.command_line.collection import hunted_parts
 from labrun.session.hunts.hunt_runner import HuntRunner, to_saved
 from labrun.session.items import WORKER
 from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.trial_report import whole_message
+from labrun.session.result_store import SavedScenario
+from labrun.stored_finding import warning_of
 from labwatch.wording import shown
 
 __tracebackhide__ = True

@@ -7,10 +7,10 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from labrun.check.result_store import SavedScenario
     from labrun.hunt.scenario import Tried
     from labrun.record import Record
     from labrun.session.items.item_runner import ItemRunner
+    from labrun.session.result_store import SavedScenario
 
 RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 """The key under which the pytest item of a lab test keeps its runner."""

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import pytest
 
-from labrun.check.result_store import digest
 from labrun.session.items.shared_folder import share, shared_folder
+from labrun.session.result_store import digest
 
 
 class EarlierExplanation(NamedTuple):

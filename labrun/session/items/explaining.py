@@ -12,10 +12,9 @@ from labrun.explain import Explanation, explain
 from labrun.explain.reruns import rerun
 from labrun.explain.similar_failure import find_similar, symptom_of
 from labrun.explain.which_half import TRIALS, compare_pieces
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
 from labrun.record import COSTLY, Kind, Record, cause_of, message_of
 from labrun.report.files import MOST_JOURNALS
-from labrun.report.stored_finding import StoredFinding
 from labrun.run.busy_machine import TooBusy
 from labrun.run.evidence import has_facts
 from labrun.run.trial_result import TrialResult
@@ -30,6 +29,7 @@ from labrun.session.items.judging import Verdict
 from labrun.session.items.lab_item import LabItem
 from labrun.session.items.trial_report import whole_message
 from labrun.session.items.unexplained import plain_failure
+from labrun.stored_finding import StoredFinding
 from labwatch.findings.finding import no_cause
 from labwatch.stacks.thread_report import describe_deadlock
 from labwatch.wording import shown

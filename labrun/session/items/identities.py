@@ -1,4 +1,4 @@
-"""Take the identity of each trial (labrun.run.trial_id) from its pytest item, and pass it to xdist's controller."""
+"""Take the identity of each trial (labrun.trial_id) from its pytest item, and pass it to xdist's controller."""
 
 import re
 from collections import Counter
@@ -11,11 +11,11 @@ import pytest
 
 from labrun import TESTS
 from labrun.installation import pytest_internals
-from labrun.labs import PARTS, lab_of_part
-from labrun.labs.description import Lab
-from labrun.run.trial_id import TrialId, choose_names, id_of_trial
+from labrun.installation.description import Lab
+from labrun.installation.labs import PARTS, lab_of_part
 from labrun.session.command_line.settings import FIXTURE, Settings
 from labrun.solution.lab_of_tests import lab_of_test, part_of_test
+from labrun.trial_id import TrialId, choose_names, id_of_trial
 
 TRIAL = pytest.StashKey[TrialId]()
 """The key under which an item keeps its identity. An item without it is no trial of the lab."""

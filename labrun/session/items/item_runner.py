@@ -9,9 +9,7 @@ import pytest
 from labrpc.harness.failures import kind_of
 from labrun.explain.sanitizing import stored
 from labrun.record import Record, cause_of, is_harm, message_of
-from labrun.report.stored_finding import NO_FAILURE, StoredFinding, first_wrong_step, likely_cause
 from labrun.run.busy_machine import TooBusy
-from labrun.run.trial_id import TrialId
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_settings import LabTest
 from labrun.session.command_line.repeat_command import repeat_command
@@ -23,6 +21,8 @@ from labrun.session.items.shared_folder import save_interrupted
 from labrun.session.items.trial_report import TrialReport
 from labrun.session.items.unexplained import plain_failure
 from labrun.session.terminal.terminal_details import Coverage, TerminalDetails
+from labrun.stored_finding import NO_FAILURE, StoredFinding, first_wrong_step, likely_cause
+from labrun.trial_id import TrialId
 from labwatch.stacks.thread_report import describe_deadlock
 from labwatch.wording import shown
 

@@ -9,7 +9,7 @@ import pytest
 
 from labrun.explain.similar_failure import symptom_of
 from labrun.installation import pytest_internals
-from labrun.report.scoring import PaperRules
+from labrun.record import PaperRules
 from labrun.run.trial_run import TrialRun, new_run
 from labrun.run.trial_settings import FOR_PICTURE, LabTest, TrialSettings, Window
 from labrun.session.command_line.seeds import Seeds

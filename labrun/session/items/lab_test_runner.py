@@ -26,7 +26,6 @@ from labrun.installation import pytest_internals
 from labrun.installation.code_origin import is_library
 from labrun.record import Record, cause_of, message_of
 from labrun.report.sections import Section, code_of, rows_of
-from labrun.report.stored_finding import LEAK, printed_warning, warning_of
 from labrun.run.evidence import complaints_of_labgob
 from labrun.run.trial_settings import LabTest
 from labrun.run.watchers.memory_limit import memory_limited
@@ -40,6 +39,7 @@ from labrun.session.items.item_runner import ItemRunner
 from labrun.session.items.judging import Judging
 from labrun.session.items.lab_item import LabItem
 from labrun.session.items.unexplained import plain_failure
+from labrun.stored_finding import LEAK, printed_warning, warning_of
 from labwatch.wording import shown
 
 __tracebackhide__ = True

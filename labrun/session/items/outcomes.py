@@ -8,9 +8,9 @@ import pytest
 
 from labrun.record import Cause, Record, message_of
 from labrun.report.sections import REPEAT_WITH
-from labrun.run.trial_id import TrialId
 from labrun.session.command_line.repeat_command import repeat_command
 from labrun.session.command_line.settings import get_settings
+from labrun.trial_id import TrialId
 
 PROCESS_ENDED = "the process ended while the test ran"
 

@@ -6,15 +6,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
-from labrun.check.result_store import ResultStore, StoredResult, StoredSolution, kind_of_message
 from labrun.installation.lab_files import SCENARIOS
 from labrun.record import Record
 from labrun.report.tally import verdict_of
-from labrun.run.trial_id import TrialId, portable
 from labrun.session.command_line.seeds import begin_run
 from labrun.session.command_line.settings import Settings
+from labrun.session.result_store import ResultStore, StoredResult, StoredSolution, kind_of_message
 from labrun.solution.lab_of_tests import lab_of_test
 from labrun.solution.locate import SolutionError
+from labrun.trial_id import TrialId, portable
 
 MISSING = StoredSolution("", "")  # for a solution that cannot be found
 

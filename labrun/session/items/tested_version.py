@@ -7,11 +7,11 @@ from collections.abc import Iterable
 import msgspec
 import pytest
 
-from labrun.check.result_store import digest
-from labrun.labs.description import Lab
+from labrun.installation.description import Lab
 from labrun.session.command_line.settings import get_settings
 from labrun.session.items import WORKER
 from labrun.session.items.shared_folder import agree_on
+from labrun.session.result_store import digest
 from labrun.solution import pinned_files
 from labrun.solution.locate import Solution, SolutionError
 

@@ -14,11 +14,10 @@ import pytest
 from labrpc.harness.failures import STALLS
 from labrpc.harness.wording import counted, joined
 from labrun.installation.lab_files import has_references
-from labrun.installation.version import digest_of
-from labrun.labs.tools import tools_of
 from labrun.record import Cause, Record, facts_of, message_of
 from labrun.report.sections import Section, code_of, explanation_of, is_explanation
 from labrun.report.sentences import short_paths, split_message, wrap
+from labrun.run.tools import tools_of
 from labrun.run.trial_result import RaceFound, TrialResult
 from labrun.run.watchers.rule_check import PaperBroken
 from labrun.session.command_line import shell
@@ -28,6 +27,7 @@ from labrun.session.debugging.captured_output import CAPTURED, prepare_output
 from labrun.session.items.shared_folder import InterruptedTrial
 from labrun.session.terminal.terminal_details import TerminalDetails
 from labrun.solution.locate import SolutionError
+from labrun.solution.pinned_files import digest_of
 from labrun.solution.shared_state import shared
 from labwatch import Journal
 from labwatch.findings.finding import Broken

@@ -9,7 +9,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from labrun.check.result_store import SavedScenario
 from labrun.record import Cause, Record, from_line, to_line
 from labrun.report.sections import REPEAT_WITH
 from labrun.session.command_line.repeat_command import repeat_command
@@ -17,6 +16,7 @@ from labrun.session.command_line.settings import Settings
 from labrun.session.items import WORKER
 from labrun.session.items.identities import TRIAL
 from labrun.session.items.shared_folder import share, shared_folder
+from labrun.session.result_store import SavedScenario
 
 
 def plain_failure(item: pytest.Item, settings: Settings, cause: Cause, message: str) -> Record:

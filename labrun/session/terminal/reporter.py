@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from labrun import HOME
-from labrun.check.result_store import store_of
 from labrun.installation import pytest_internals
 from labrun.record import Kind, Record
 from labrun.report.code_rows import colour_code
@@ -42,6 +41,7 @@ from labrun.session.items.shared_folder import InterruptedTrial, load_interrupte
 from labrun.session.items.stored_trials import StoredTrials
 from labrun.session.items.tested_version import note_for_edits, pin_solutions
 from labrun.session.items.unexplained import unexplained_reports
+from labrun.session.result_store import store_of
 from labrun.session.terminal.failure_text import FailureTexts, without_message
 from labrun.session.terminal.run_summary import (
     INSPECTION_TITLE,

@@ -8,9 +8,8 @@ import pytest
 from labrpc.harness.wording import joined
 from labrun.installation.cores import usable_cores
 from labrun.installation.lab_files import HOME, TESTS, TOOLS, install_command
-from labrun.labs import PIECES
+from labrun.installation.labs import PIECES
 from labrun.record import Record
-from labrun.run.trial_id import function_in
 from labrun.session.command_line.collection import is_of_hunts, unstarted_labs
 from labrun.session.command_line.options import OPTIONS, get_option
 from labrun.session.command_line.seeds import unrepeated_seeds
@@ -18,6 +17,7 @@ from labrun.session.command_line.settings import FIXTURE, USE_PRINTED_COMMAND, g
 from labrun.session.items.identities import Selection
 from labrun.session.terminal.selected_trials import list_seeds
 from labrun.solution.lab_of_tests import notes_on_file
+from labrun.trial_id import function_in
 from labwatch.wording import listed
 
 MIN_SAVED_TIME = 10.0  # s from which the lab suggests more processes; starting them takes a second or two

@@ -3,9 +3,9 @@
 from collections.abc import Iterable
 
 from labrun.record import Record
-from labrun.run.trial_id import TrialId, TrialKey
 from labrun.session.command_line.seeds import Seeds
 from labrun.session.items.identities import Selection
+from labrun.trial_id import TrialId, TrialKey
 
 
 class SelectedTrials:

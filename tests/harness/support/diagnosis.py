@@ -14,15 +14,15 @@ from typing import Any, NamedTuple
 from labrun import HOME
 from labrun.explain import Explanation, explain
 from labrun.explain.stored_form import store_causes
-from labrun.labs import LABS
-from labrun.labs.description import Lab
+from labrun.installation.description import Lab
+from labrun.installation.labs import LABS
 from labrun.record import COSTLY, cause_of, message_of
 from labrun.report.sentences import short_ids
-from labrun.report.stored_finding import StoredFinding
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution import locate
 from labrun.solution.solutions import Solutions
+from labrun.stored_finding import StoredFinding
 from labwatch.findings.detection import detect, link
 from labwatch.findings.examined_model import AnyModel
 from labwatch.findings.finding import ORIGIN, Detector, Finding

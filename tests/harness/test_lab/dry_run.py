@@ -14,7 +14,7 @@ from unittest.mock import patch
 import kvraft._harness.workers
 import kvraft.workload
 import shardkv.workload
-from labrun.labs import LABS
+from labrun.installation.labs import LABS
 from test_lab import ideal_clusters
 
 TESTS = {

@@ -15,13 +15,13 @@ from labgrade.handout.readme import CourseRules
 from labgrade.running.launch import Processes
 from labrun.check import estimate
 from labrun.check.checks import ISOLATED
-from labrun.check.result_store import ResultStore
 from labrun.check.results import Results
 from labrun.record import Record, to_line
 from labrun.report.files import RECORDS
 from labrun.report.scoring import Scoring
-from labrun.report.stored_finding import warning_of
 from labrun.session.command_line import handout
+from labrun.session.result_store import ResultStore
+from labrun.stored_finding import warning_of
 from support.course.platform_scores import on_gradescope
 from support.course.small_course import PASSES
 from support.course.small_course import course as course

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from conftest import REPOSITORY
-from labrun.labs import PARTS
+from labrun.installation.labs import PARTS
 from labrun.session.command_line.options import OPTIONS
 from support.fork_server import run_module
 

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 import pytest
 
 from conftest import REPOSITORY
-from labrun.labs import DEFAULT_LAB
+from labrun.installation.labs import DEFAULT_LAB
 from labrun.labs.raft.rules import Monitor
-from labrun.labs.tools import tools_of
+from labrun.run.tools import tools_of
 from labrun.run.watchers.rule_check import RuleCheck
 from labsim import World
 from labwatch import Journal

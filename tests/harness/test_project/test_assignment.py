@@ -16,7 +16,7 @@ from kvraft import workload
 from labgrade.__main__ import main
 from labrpc.harness.config import KILL_PATIENCE
 from labrun import TESTS
-from labrun.labs import PARTS
+from labrun.installation.labs import PARTS
 from labrun.labs.kv import description as lab3
 from labrun.labs.raft import description as lab2
 from labrun.labs.shards import description as lab4

@@ -15,7 +15,7 @@ import raft.config
 from conftest import REPOSITORY
 from labrun.hunt.plan import hunts_of
 from labrun.installation.lab_files import STUDENT_PACKAGES
-from labrun.labs import LABS, PARTS, PIECES
+from labrun.installation.labs import LABS, PARTS, PIECES
 
 LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade"]
 
@@ -206,7 +206,7 @@ def test_tests_have_the_folders_and_names_of_the_source(package: str) -> None:
 def test_packages_import_only_those_above_them() -> None:
     for module, imports in all_imports().items():
         if module == "labwatch.picture":  # `page` may get only a journal's file, and then asks for the lab's narrator
-            imports = imports - {"labrun.labs.tools"}
+            imports = imports - {"labrun.run.tools"}
         package = module.partition(".")[0]
         allowed = {package} if package == "labsim" else set(LAYERS[: LAYERS.index(package) + 1])
         assert {name.partition(".")[0] for name in imports} & set(LAYERS) <= allowed, module

@@ -12,7 +12,7 @@ from collections.abc import Iterable
 
 from labgrade.base.paths import DOCS
 from labgrade.commands.options import make_parser
-from labrun.labs import PIECES
+from labrun.installation.labs import PIECES
 from labrun.session.command_line import options
 
 COMMAND = "python -m tests.harness.tools.options_page"

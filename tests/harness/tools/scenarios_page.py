@@ -19,7 +19,7 @@ from labgrade.base.paths import DOCS
 from labrpc import Network
 from labrun import HOME
 from labrun.hunt.plan import hunts_of
-from labrun.labs import PARTS, lab_of_part
+from labrun.installation.labs import PARTS, lab_of_part
 from labrun.labs.raft.harness.crashes import Crashes
 from labrun.labs.raft.harness.delays import Delays
 from labrun.labs.raft.harness.duties import Duties

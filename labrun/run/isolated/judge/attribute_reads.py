@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from types import FrameType
 
 from labrun import PACKAGES
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
 from labrun.record import AttributeRead
 from labwatch.wording import one_line
 

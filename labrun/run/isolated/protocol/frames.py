@@ -38,7 +38,7 @@ import msgspec
 
 import labgob
 from labrpc.harness.wording import MAX_TEXT
-from labrun.labs.description import Piece
+from labrun.installation.description import Piece
 from labrun.solution.locate import Solution
 from labwatch.wording import shown
 

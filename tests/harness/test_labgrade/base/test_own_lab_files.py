@@ -16,7 +16,7 @@ from labgrade.base.own_lab_files import given_modules, private_files, public_fil
 from labgrade.running import cluster
 from labgrade.submissions.similar_submissions import REFERENCE, alike
 from labgrade.submissions.submission import look
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from support.course.sandboxed import needs_sandbox
 from support.fork_server import run_module
 

@@ -14,8 +14,8 @@ from labgrade.__main__ import main
 from labgrade.base.errors import GradingError
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
-from labrun.check.result_store import ResultStore
 from labrun.record import Record, from_line
+from labrun.session.result_store import ResultStore
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from test_labrun.check.fake_check import STORE

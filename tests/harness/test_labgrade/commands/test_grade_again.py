@@ -21,7 +21,7 @@ from labgrade.running import batch, block_runner
 from labgrade.submissions import submission as submissions
 from labgrade.worker.run_folder import RunFolder, RunPlan
 from labrun.check.worker.exchange import Task
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from support.course.grading import BAD, GOOD, SITTING, Course, grades_of, runs_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox

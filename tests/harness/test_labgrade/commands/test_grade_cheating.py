@@ -13,7 +13,7 @@ from labgrade.commands import settings
 from labgrade.worker.run_folder import RunFolder, RunPlan
 from labrun.check.worker.exchange import UNEXPLAINED, Task, WorkerOutcome
 from labrun.record import Record, from_line, to_line
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from support.course.grading import grades_of, runs_of
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox

@@ -23,8 +23,8 @@ from labgrade.handout.contents import Handout
 from labgrade.handout.handout_pages import for_handout, only_parts
 from labgrade.handout.readme import CourseRules, readme_of_project
 from labrun.installation.lab_files import SOLUTIONS
+from labrun.installation.labs import DEFAULT_LAB, PARTS
 from labrun.installation.version import RELEASE, lab_version
-from labrun.labs import DEFAULT_LAB, PARTS
 from labrun.solution.in_folder import Folder
 from labrun.solution.parsed_file import outline_of
 from support.fork_server import run_module

@@ -17,7 +17,7 @@ from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import look
 from labgrade.worker import run_folder
 from labrun.check.worker.exchange import Task
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from support.course.grading import GOOD
 
 TROUBLES = '''

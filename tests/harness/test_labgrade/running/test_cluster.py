@@ -21,7 +21,7 @@ from labgrade.running.launch import Processes
 from labgrade.running.progress import Progress
 from labgrade.store.trial_results import Block, Graded
 from labgrade.submissions.submission import Submission
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from support.course.grading import BAD, GOOD, HOSTILE, grades_of
 from support.course.local_cluster import Machines, hand_in, with_accidents
 from support.course.sandboxed import needs_sandbox

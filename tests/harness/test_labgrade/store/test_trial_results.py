@@ -14,7 +14,7 @@ from labgrade.submissions.submission import Submission
 from labgrade.worker.run_folder import RunPlan
 from labrun.record import Record, to_line
 from labrun.report.files import RECORDS
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 
 pytestmark = pytest.mark.quick
 

@@ -10,8 +10,8 @@ import pytest
 from labgrade.commands import settings
 from labgrade.submissions.safe_copy import SizeLimits, SubmissionCopy
 from labgrade.submissions.submission import look, take
-from labrun.labs import LABS
-from labrun.labs.own import own_lab_in
+from labrun.installation.labs import LABS
+from labrun.installation.own_lab import own_lab_in
 from labrun.labs.shards.description import CONTROLLER
 from support.course.own_lab_example import FILES as OWN_LAB
 from support.course.small_course import FAILS, PASSES

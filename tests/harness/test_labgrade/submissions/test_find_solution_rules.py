@@ -11,7 +11,7 @@ from labgrade.submissions.find_solution import Work, find_work
 from labgrade.submissions.safe_copy import SubmissionCopy
 from labgrade.submissions.submission import Submission
 from labgrade.submissions.submission_copy import copy_submission
-from labrun.labs import PIECES
+from labrun.installation.labs import PIECES
 from support.course.instant_judge import SKELETON
 from support.course.submissions import MAKE, folder
 

@@ -10,7 +10,7 @@ from conftest import REPOSITORY
 from labgrade.base.syllabus import Syllabus
 from labgrade.submissions.similar_submissions import REFERENCE, alike, long_outlines
 from labgrade.submissions.submission import look
-from labrun.labs import PIECES
+from labrun.installation.labs import PIECES
 from labrun.solution.parsed_file import outline_of
 from support.course.submissions import MAKE, folder
 from support.paths import STYLES

@@ -12,7 +12,6 @@ from labrun.check.checks import HUNT, SelectedPart, WrittenScenario, checks_for
 from labrun.check.interruptions import Interruptions
 from labrun.check.jobs import EarlyEnd, Job, ends_item
 from labrun.check.queue import Item, ItemMaker
-from labrun.check.result_store import FORMAT, ResultStore, SavedScenario, StoredResult
 from labrun.check.results import CodeUnderTest, Results
 from labrun.check.screen import CheckSummary
 from labrun.check.used_files import UsedFiles
@@ -20,6 +19,7 @@ from labrun.check.worker.exchange import Skip, WorkerOutcome
 from labrun.hunt.scenario import Scenario, Tried
 from labrun.record import Record, converted
 from labrun.report.scoring import Policy, Scoring
+from labrun.session.result_store import FORMAT, ResultStore, SavedScenario, StoredResult
 
 
 def part_of(name: str) -> SelectedPart:

@@ -7,11 +7,11 @@ import pytest
 from labrun.check.checks import HUNT, ISOLATED, RACE, REAL, TESTS
 from labrun.check.entries import entries_of
 from labrun.check.estimate import Estimate, cost_of, estimate
-from labrun.check.result_store import ResultStore
 from labrun.check.results import Results
 from labrun.check.worker.exchange import WorkerOutcome
 from labrun.report.scoring import Policy, Scoring
-from labrun.report.stored_finding import warning_of
+from labrun.session.result_store import ResultStore
+from labrun.stored_finding import warning_of
 from test_labrun.check.fake_check import PARTS, record_of
 
 pytestmark = pytest.mark.quick

@@ -11,7 +11,7 @@ from labrun.check.listing import Listing, Mistake
 from labrun.check.worker.exchange import WorkerOutcome
 from labrun.report.mistakes import by_mistake, failure_in
 from labrun.report.scoring import Scoring
-from labrun.report.stored_finding import LEAK, Excerpt, ShownCode, Statement, StoredFinding, warning_of
+from labrun.stored_finding import LEAK, Excerpt, ShownCode, Statement, StoredFinding, warning_of
 from test_labrun.check.fake_check import PARTS, POLICY, Machine, fails, record_of
 
 

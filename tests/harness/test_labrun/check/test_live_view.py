@@ -5,7 +5,7 @@ from dataclasses import replace
 
 import pytest
 
-from labrun.report.stored_finding import warning_of
+from labrun.stored_finding import warning_of
 from test_labrun.check.fake_check import PARTS, POLICY, Machine, fails, problem
 
 ELECTION = {"all_findings": (warning_of("needless election", "an election"),)}

@@ -9,10 +9,10 @@ from hypothesis import HealthCheck, settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, precondition, rule, run_state_machine_as_test
 
-from labrun.check.result_store import ResultStore
 from labrun.check.results import CodeUnderTest
 from labrun.report.scoring import Scoring
 from labrun.run.watchers.polling import Polling
+from labrun.session.result_store import ResultStore
 from test_labrun.check.fake_check import CASES, PARTS, POLICY, Machine, fails, problem, saved_walk
 
 # --- the store ---

@@ -27,7 +27,7 @@ from labrun.check.worker.exchange import WorkerOutcome
 from labrun.check.workers import WorkerPool
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.scenario import Tried
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.report.mistakes import by_mistake
 from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN

@@ -12,10 +12,10 @@ import msgspec
 import pytest
 
 from labrun.check.interruptions import stamp_of
-from labrun.check.result_store import ResultStore, StoredSolution, digest
 from labrun.check.results import CodeUnderTest
 from labrun.check.used_files import UsedFiles
 from labrun.check.worker.exchange import FileUse
+from labrun.session.result_store import ResultStore, StoredSolution, digest
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions
 from support.course.grading import SITTING

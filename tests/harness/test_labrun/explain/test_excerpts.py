@@ -15,7 +15,7 @@ from labrun.explain.excerpts import make_excerpts
 from labrun.record import Record, converted
 from labrun.report.sections import fit_failure, rows_of
 from labrun.report.sentences import count_rows
-from labrun.report.stored_finding import ShownCode
+from labrun.stored_finding import ShownCode
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.highlights import Highlight

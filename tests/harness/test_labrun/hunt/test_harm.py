@@ -14,7 +14,7 @@ from labrun.hunt.execute import Target, execute, run_scenario
 from labrun.hunt.harm import harmful_variant, on_topic_wrong_step
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.search import Hunt
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.labs.raft.requirements import REQUIREMENTS
 from labrun.run.trial_settings import Window
 from support.changes import changed

@@ -16,7 +16,7 @@ from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.printing import as_test
 from labrun.hunt.scenario import Scenario
-from labrun.labs import LABS
+from labrun.installation.labs import LABS
 from labrun.session.command_line.collection import lab_of_named_scenario
 from support.raft_hunts import run_function
 from support.solutions import solutions

@@ -3,7 +3,7 @@
 import pytest
 
 from labrun.hunt.plan import hunts_of
-from labrun.labs import PARTS, lab_of_part
+from labrun.installation.labs import PARTS, lab_of_part
 from support.scenario_mistakes import MISTAKES
 from tools.traps import finding
 

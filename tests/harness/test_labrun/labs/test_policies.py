@@ -17,7 +17,7 @@ from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
 from labgrade.store.grades_folder import read_settings
 from labrun import TESTS
-from labrun.labs import PARTS
+from labrun.installation.labs import PARTS
 from support.course.instant_judge import judge_at_once
 
 BUILT_IN = {part: [part] for part in PARTS} | {"lab2": ["2A", "2B", "2C", "2D"], "lab4": ["4A", "4B"]}

@@ -9,7 +9,7 @@ import pytest
 from conftest import Lab
 from labrun.record import Record, converted, from_line, to_line
 from labrun.report.files import MOST_LOGS
-from labrun.report.stored_finding import StoredFinding, printed_warning, warning_of
+from labrun.stored_finding import StoredFinding, printed_warning, warning_of
 from support.changes import INHERITED, changed
 from support.released import RELEASED
 

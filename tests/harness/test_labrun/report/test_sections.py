@@ -8,7 +8,7 @@ from labrpc.harness import LabFailure
 from labrun.record import Record, converted
 from labrun.report.sections import fit_failure, rows_of
 from labrun.report.sentences import count_rows, wrap
-from labrun.report.stored_finding import NO_FAILURE, CallChain, Excerpt, Note, ShownCode, Statement, StoredFinding
+from labrun.stored_finding import NO_FAILURE, CallChain, Excerpt, Note, ShownCode, Statement, StoredFinding
 
 pytestmark = pytest.mark.quick
 

@@ -13,10 +13,10 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labrun.explain.reruns import repeat
-from labrun.installation.version import digest_of
 from labrun.record import from_line, without_numbers
 from labrun.run.trial_run import new_run
 from labrun.run.trial_settings import LabTest, TrialSettings
+from labrun.solution.pinned_files import digest_of
 from labrun.solution.solutions import Solutions
 from labwatch import Journal
 from labwatch.journal import KINDS, as_json

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from conftest import REPOSITORY
-from labrun.labs import PIECES
+from labrun.installation.labs import PIECES
 from labrun.solution.in_folder import Folder, TooMuchSource
 
 pytestmark = pytest.mark.quick

@@ -9,7 +9,7 @@ import pytest
 
 from labrun import LAB
 from labrun.installation.lab_files import harness_of
-from labrun.labs import DEFAULT_LAB
+from labrun.installation.labs import DEFAULT_LAB
 from labrun.run.simulated_world import STATELESS
 from labsim import World
 from labsim.modules import shared_modules

@@ -7,7 +7,7 @@ import pytest
 
 from labrun.explain import explain
 from labrun.explain.inspection import Inspection
-from labrun.labs.own import own_lab_in
+from labrun.installation.own_lab import own_lab_in
 from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution.locate import find
 from labrun.solution.solutions import Solutions

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY
-from labrun.labs import LABS
-from labrun.labs.tools import tools_of
+from labrun.installation.labs import LABS
+from labrun.run.tools import tools_of
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.finding import Detector

@@ -6,11 +6,11 @@ import re
 import pytest
 
 from conftest import REPOSITORY
-from labrun.labs import LABS
+from labrun.installation.labs import LABS
 from labrun.labs.raft.diagnoses import DETECTORS
 from labrun.labs.raft.diagnoses.raft_model import RaftModel
 from labrun.labs.raft.diagnoses.wrong_steps import first_wrong_step
-from labrun.labs.tools import tools_of
+from labrun.run.tools import tools_of
 from labwatch import detectors
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import Footprint, PlainModel, Scene

@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 
 from . import mistakes
 from .mistakes import Mistake

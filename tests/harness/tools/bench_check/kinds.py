@@ -25,7 +25,7 @@ from labrun import TESTS
 from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.search import Hunt
-from labrun.labs import PARTS, lab_of_part
+from labrun.installation.labs import PARTS, lab_of_part
 from labrun.report.trials_table import table
 from labrun.run.hiding import no_output
 from labrun.run.isolated.judge import run as isolated

@@ -21,10 +21,10 @@ from typing import Literal, TypeVar, get_args
 from labrun.explain import explain
 from labrun.hunt.amount import Amount
 from labrun.record import COSTLY, cause_of, message_of
-from labrun.report.stored_finding import LAB_WARNING
 from labrun.run.trial_result import TrialResult
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
+from labrun.stored_finding import LAB_WARNING
 from labwatch.stacks.frames import paused_garbage_collector
 
 from .changes import add_probes

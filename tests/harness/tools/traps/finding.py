@@ -9,7 +9,7 @@ from labrun.hunt.amount import Amount
 from labrun.hunt.execute import Target
 from labrun.hunt.scenario import Scenario
 from labrun.hunt.search import Hunt
-from labrun.labs import PARTS, lab_of_part
+from labrun.installation.labs import PARTS, lab_of_part
 from labrun.record import message_of
 from labrun.run.hiding import no_output
 from labrun.run.trial_run import run_trial

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 from unittest import mock
 
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.session.terminal.run_summary import INSPECTION_TITLE
 from screens import last_screen
 from support.fork_server import run_module

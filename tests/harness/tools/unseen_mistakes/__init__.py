@@ -17,7 +17,7 @@ import subprocess
 from pathlib import Path
 from typing import NamedTuple
 
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 
 BLIND = ("f", "g")
 FOLDER = Path(__file__).parents[2] / "staff/solutions/unseen_mistakes"

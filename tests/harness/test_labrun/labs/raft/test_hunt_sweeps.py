@@ -8,7 +8,7 @@ from labrun.hunt.execute import Outcome, execute
 from labrun.hunt.plan import hunts_of
 from labrun.hunt.printing import as_test
 from labrun.hunt.scenario import Scenario
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.labs.raft.harness.snapshot_arrival import SNAPSHOT
 from labrun.labs.raft.scenarios.snapshot_arrivals import ARRIVALS
 from labrun.run.stalls import StallLine

@@ -17,7 +17,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab, needs_fork
 from labrun import HOME
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.run.isolated.judge import run as isolated_run
 from labrun.run.isolated.judge import server_proxy, shared_clock
 from labrun.run.isolated.judge.judge import Judge

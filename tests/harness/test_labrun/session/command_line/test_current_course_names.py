@@ -5,8 +5,8 @@ import shlex
 import pytest
 
 from conftest import REPOSITORY, Lab
-from labrun.run.trial_id import TrialId
 from labrun.session.command_line.current_course_names import note_for_empty_selection, note_for_other_part
+from labrun.trial_id import TrialId
 
 RAFT = f"--raft={REPOSITORY}/raft/skeleton.py"
 

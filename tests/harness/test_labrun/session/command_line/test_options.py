@@ -12,13 +12,13 @@ import pytest
 
 from conftest import ISOLATE, QUICK_TEST, REPOSITORY, Lab, needs_fork
 from labrun import TESTS, record
-from labrun.labs import PARTS
+from labrun.installation.labs import PARTS
 from labrun.report import trials_table
-from labrun.report.stored_finding import printed_warning
-from labrun.run.trial_id import TrialId
 from labrun.session.command_line.repeat_command import repeat_command
 from labrun.session.command_line.settings import get_settings
 from labrun.solution import load, locate
+from labrun.stored_finding import printed_warning
+from labrun.trial_id import TrialId
 from support.changes import INHERITED, changed
 from support.fork_server import run_module
 from support.sample_tests import FAILS_AT_TIMES, FAILS_WITH_SEED, METHOD, TERM_TEST, check_table_of_trials, seed_of

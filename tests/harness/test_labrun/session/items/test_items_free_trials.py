@@ -11,7 +11,7 @@ import pytest
 from conftest import REPOSITORY, needs_fork
 from labrun.check.worker import serve
 from labrun.check.worker.exchange import Task, worker_arguments
-from labrun.run.trial_id import TrialKey
+from labrun.trial_id import TrialKey
 from support.changes import PLAIN, changed
 from support.paths import BROKEN
 

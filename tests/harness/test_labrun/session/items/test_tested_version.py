@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from conftest import ISOLATE
-from labrun.installation.version import digest_of
 from labrun.solution import pinned_files
+from labrun.solution.pinned_files import digest_of
 from support.changes import INHERITED, changed
 
 RAFT = changed(INHERITED, top="import helper", methods="def GetState(self):\n    return helper.state(self)")

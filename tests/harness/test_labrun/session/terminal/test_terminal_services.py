@@ -7,7 +7,7 @@ import pytest
 from labrun import HOME
 from labrun.hunt.execute import Outcome, execute
 from labrun.hunt.printing import as_test
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from support.paths import copy_sources
 from tools.traps.finding import target_for
 from tools.traps.measuring import PLANTED

@@ -1,7 +1,7 @@
 """The description of a lab, for the code that runs, checks and grades its tests.
 
-The defaults know no protocol, so an instructor's own lab (labrun.labs.own) needs only its parts and its solution.
-Descriptions contain only data, because pytest reads them in every project of its environment.
+The defaults know no protocol, so an instructor's own lab (labrun.installation.own_lab) needs only its parts and its
+solution. Descriptions contain only data, because pytest reads them in every project of its environment.
 """
 
 import posixpath
@@ -114,7 +114,7 @@ class Lab:
     yields_parts: bool = False  # whether a course's tests on another harness keep the names of the parts for themselves
     sign_of_package: str = ""  # a text in its api.py, if projects may have a package of this name for themselves
 
-    tools: str = "labrun.labs.tools:Tools"  # "module:class" of the tools that know the lab's protocol
+    tools: str = "labrun.run.tools:Tools"  # "module:class" of the tools that know the lab's protocol
     shared_tools: tuple[str, ...] = ()  # other packages in labrun.labs that this lab is the first to need
     has_hunts: bool = False  # whether the tools have a plan for each part (labrun.hunt.plan)
 

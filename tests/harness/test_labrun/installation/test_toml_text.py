@@ -4,7 +4,7 @@ import pytest
 
 from labgrade.base import policy
 from labgrade.base.errors import GradingError
-from labrun.labs.own import LabError, own_lab_in
+from labrun.installation.own_lab import LabError, own_lab_in
 
 pytestmark = pytest.mark.quick
 

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from labrun.record import Record
-from labrun.run.trial_id import TrialId, choose_names, function_in
+from labrun.trial_id import TrialId, choose_names, function_in
 
 pytestmark = pytest.mark.quick
 

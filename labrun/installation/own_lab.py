@@ -9,9 +9,9 @@ from pathlib import Path, PurePosixPath
 
 import msgspec
 
+from labrun.installation.description import EntryPoint, File, Lab, Part, Piece
 from labrun.installation.home import TESTS
-from labrun.labs.description import EntryPoint, File, Lab, Part, Piece
-from labrun.solution.toml_text import parse_toml
+from labrun.installation.toml_text import parse_toml
 
 FILE_NAME = "lab.toml"
 OPTION = "--solution"

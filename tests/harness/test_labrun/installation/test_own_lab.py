@@ -6,7 +6,7 @@ import shlex
 import pytest
 
 from conftest import REPOSITORY
-from labrun.labs.own import LabError, own_lab_in
+from labrun.installation.own_lab import LabError, own_lab_in
 from labrun.record import from_line
 from support.changes import changed
 from support.course.own_lab_example import FILES, PAGE, write_example

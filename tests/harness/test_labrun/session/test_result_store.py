@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from labrun import HOME
-from labrun.check.result_store import LastRun, ResultStore, name_solution
-from labrun.run.trial_id import portable
+from labrun.session.result_store import LastRun, ResultStore, name_solution
+from labrun.trial_id import portable
 from test_labrun.check.fake_check import problem, stored_problems
 
 pytestmark = [pytest.mark.quick, pytest.mark.platform]
@@ -61,7 +61,7 @@ def test_solution_keeps_its_name_when_the_project_moves():
 def test_service_on_the_reference_raft_keeps_its_name_in_a_new_installation(home, monkeypatch):
     root = Path("/project")
     before = name_solution([HOME / "raft/raft.py", root / "server.py"], root)
-    monkeypatch.setattr("labrun.check.result_store.HOME", Path(home))
+    monkeypatch.setattr("labrun.session.result_store.HOME", Path(home))
     assert name_solution([Path(home, "raft/raft.py"), root / "server.py"], root) == before
     assert name_solution([root / "raft/raft.py", root / "server.py"], root) != before
 

@@ -5,8 +5,8 @@ import pkgutil
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from labrun.labs import DEFAULT_LAB
-from labrun.labs.description import Lab
+from labrun.installation.description import Lab
+from labrun.installation.labs import DEFAULT_LAB
 
 if TYPE_CHECKING:
     from labrun.run.watchers.rule_check import RuleSet

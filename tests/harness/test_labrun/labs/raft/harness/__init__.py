@@ -1,0 +1,1 @@
+"""Tests of labrun.labs.raft.harness."""

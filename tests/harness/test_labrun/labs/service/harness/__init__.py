@@ -1,0 +1,1 @@
+"""Tests of labrun.labs.service.harness."""

@@ -1,0 +1,1 @@
+"""Tests of labrun.labs.shards.controller_harness."""
