@@ -35,16 +35,15 @@ from collections.abc import Callable, Mapping, Sequence
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 from pathlib import Path
 from types import CodeType, ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labsim.code_origin import count_as_program, is_library, lies_in
 from labsim.modules import dataclass_cache
 from labsim.modules.shared_modules import SharedModules
 from labsim.modules.stdlib_shims import REEXECUTED, Shims, copy_module
 from labsim.scheduler.interpreter import clear_typing_caches
-
-if TYPE_CHECKING:
-    from labsim.race.detector import RaceDetector
+lazy from labsim.race.detector import RaceDetector
+lazy from labsim.race.instrument import instrument
 
 __tracebackhide__ = True  # for pytest: a failure points at the line that called, not in here
 
@@ -138,7 +137,7 @@ class Importer:
             name = importlib.util.resolve_name("." * level + name, (globals or {}).get("__package__"))
         module = self._loaded(name)
         if module is None:
-            if not (self._is_in_subpackage(name) or self._is_ours(name.partition(".")[0])):
+            if not self._executes(name):
                 return _real_import(name, globals, locals, fromlist or (), 0)
             module = self.load_dotted(name)
         if not fromlist:
@@ -160,12 +159,18 @@ class Importer:
         return module
 
     def _lazy_import(self, name: str, globals: dict[str, Any], *arguments: Any) -> Any:
-        """The `__lazy_import__` of every module of this world. It imports shims at once.
+        """The `__lazy_import__` of every module of this world. It imports at once if the process has its own copy.
 
-        Python would take `lazy from threading import Lock` from the real module, which is in `sys.modules`.
+        For `lazy from module import name`, Python looks into `sys.modules` first, and calls no `__import__` if it finds
+        the name there. The world would so get the process's module, whose real locks block all simulated threads.
         """
-        top = (globals["__package__"] if arguments[-1] else name).partition(".")[0]  # a relative name has a level > 0
-        if top in self._copies or top in REEXECUTED:
+        level = arguments[-1]
+        full_name = importlib.util.resolve_name("." * level + name, globals["__package__"]) if level else name
+        top = full_name.partition(".")[0]
+        is_shim = top in self._copies or top in REEXECUTED
+        is_only_in_process = full_name in sys.modules and full_name not in self.modules
+        has_wrong_copy = is_only_in_process and self._executes(full_name)
+        if is_shim or has_wrong_copy:
             return self.import_(name, globals, *arguments)
         scope = {"__builtins__": self._builtins, "load": vars(builtins)["__lazy_import__"]}
         scope["arguments"] = name, globals, *arguments
@@ -178,8 +183,9 @@ class Importer:
             name = importlib.util.resolve_name(name, package)
         return self.import_(name, {"__name__": package}, fromlist=("__name__",))
 
-    def _is_in_subpackage(self, name: str) -> bool:
-        return f"{name}.".startswith(self._prefixes)
+    def _executes(self, name: str) -> bool:
+        """Whether the world has a copy of its own of a module, or will have one."""
+        return f"{name}.".startswith(self._prefixes) or self._is_ours(name.partition(".")[0])
 
     def _is_ours(self, top: str) -> bool:
         if top in self.modules or top in self._copies or top in REEXECUTED:
@@ -364,8 +370,6 @@ def _code(name: str, path: str, source: bytes | None, watched: bool) -> CodeType
         return known[1]
     code: CodeType | None
     if watched:
-        from labsim.race.instrument import instrument  # takes time, and most worlds do without
-
         code = instrument(Path(path).read_bytes() if source is None else source, path)
     elif source is not None:
         code = compile(source, path, "exec", dont_inherit=True)

@@ -5,7 +5,8 @@ has only one open world. So one copy of a module is enough if its global names, 
 the modules of the open world. Between worlds, they refer to the modules of the process.
 
 A module can be shared if it changes none of its own variables, and if its top level uses the other modules of a world
-only in plain `import` statements: a lock or `from time import sleep` there would belong to the first world.
+only in plain `import` statements: a lock or `from time import sleep` there would belong to the first world. It
+must not use `lazy import` either, because the first use of such a name assigns to the module.
 
 The next world executes all shared modules again if a program has assigned to one of them or to one of their classes, or
 if one of them has a class, base class or function from a module that is not shared.
@@ -77,5 +78,6 @@ def _forget_submodules(package: ModuleType, imports: Collection[str]) -> None:
 
 
 def _is_unchanged(names: Mapping[str, Any], values: list[object]) -> bool:
-    same = len(names) >= len(values) and all(map(operator.is_, names.values(), values))
-    return same and (len(names) == len(values) or _ADDED_BY_PYTHON.issuperset(list(names)[len(values) :]))
+    if len(names) < len(values) or not all(map(operator.is_, names.values(), values)):
+        return False  # a name was deleted, or has another value
+    return len(names) == len(values) or _ADDED_BY_PYTHON.issuperset(list(names)[len(values) :])

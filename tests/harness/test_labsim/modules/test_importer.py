@@ -60,6 +60,33 @@ def load(world: World, folder: Path, source: str) -> Any:
 # -- what imports find -----------------------------------------------------------------------------------------------
 
 
+@pytest.fixture
+def modules_of_process() -> Iterator[None]:
+    """Forget the modules that a test has imported outside a world."""
+    yield
+    for name in [name for name in sys.modules if name.startswith(("guarded", "outer"))]:
+        del sys.modules[name]
+
+
+def test_lazy_import_does_not_take_the_copy_of_the_process(folder: Path, modules_of_process: None) -> None:
+    write(folder, {"guarded": "import threading\nLOCK = threading.Lock()"})
+    real = importlib.import_module("guarded")
+    with World("lazy", fresh=[folder]) as world:
+        lock = load(world, folder, "lazy from guarded import LOCK\ndef get(): return LOCK").get()
+        assert lock is world.import_module("guarded").LOCK
+    assert lock is not real.LOCK
+
+
+def test_subpackage_is_executed_without_the_package_around_it(folder: Path, modules_of_process: None) -> None:
+    files = {"outer/__init__": "", "outer/plain": "import time", "outer/inner/__init__": ""}
+    write(folder, files | {"outer/inner/clock": "import time\nfrom outer import plain"})
+    with World("subpackage", fresh=[], subpackages=["outer.inner"]) as world:
+        clock = world.import_module("outer.inner.clock")
+        assert (clock.time, clock.plain.time) == (world.import_module("time"), time)
+    assert not hasattr(sys.modules["outer"], "inner")
+    assert importlib.import_module("outer.inner.clock").time is time
+
+
 def test_fresh_folder_can_be_a_namespace_package(folder: Path) -> None:
     write(folder, {"bare/one": "from .other import threading", "bare/other": "import threading"})
     with World("bare", fresh=[folder / "bare"], limit=100) as world:
