@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from conftest import REPOSITORY
+from labrun.installation.lab_files import ATTACHED
 from labrun.labs.raft.rules import Monitor
 from labrun.run.simulated_world import WAKEUPS
 from labsim import World
@@ -45,6 +46,7 @@ def observe_trial(
     world = World(
         f"{seed}:{test}",
         fresh=[*LAB, file.parent, raft.parent, BROKEN],
+        subpackages=ATTACHED,
         limit=120.0,
         wakeups=WAKEUPS,
         trace=trace is not None,
@@ -55,7 +57,7 @@ def observe_trial(
 
     def make_config(*args: Any, **kwargs: Any) -> Any:
         make = world.load("solution", raft).Make
-        trial = world.import_module("raft.config").Trial(
+        trial = world.import_module("labrun.labs.raft.harness.config").Trial(
             {"raft": make}, f"{seed}:{test}", lambda line: None, None if unseen else journal, virtual=True
         )
         return trial.make_config(*args, **kwargs)

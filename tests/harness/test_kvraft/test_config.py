@@ -10,7 +10,7 @@ import pytest
 from kvraft._harness.history import Judgement
 from kvraft._harness.operation import Operation
 from kvraft._harness.workers import Workers
-from kvraft.config import Trial
+from labrun.labs.kv.harness.config import Trial
 from support.scripted_servers import MAKERS, Raft, Server, raises, reached_by, save
 
 pytestmark = pytest.mark.quick
@@ -81,17 +81,6 @@ def test_clerk_reaches_only_its_servers(cfg):
     assert reached_by(client.clerk.ends) == [2]
 
 
-def test_methods_of_the_shared_config_work_for_clerks(cfg):
-    client = cfg.make_client()
-    assert reached_by(client.clerk.ends) == [0, 1, 2]
-    cfg.connect_client(client, [1])
-    assert reached_by(client.clerk.ends) == [1]
-    cfg.disconnect_client(client)
-    assert reached_by(client.clerk.ends) == []
-    with pytest.raises(LookupError, match="has one group of servers"):
-        cfg.add_group(3)
-
-
 def test_get_must_return_the_expected_string(client):
     client.clerk.answer = "1"
     client.check("a", "1")
@@ -139,14 +128,6 @@ def test_operation_calls_an_override_of_wait_for_client(cfg, client):
     cfg.wait_for_client = Mock(wraps=cfg.wait_for_client)
     client.Put("a", "1")
     assert cfg.wait_for_client.call_count == 1
-
-
-def test_own_wait_for_client_may_call_join_or_have_other_parameters(cfg, client):
-    cfg.wait_for_client = cfg.join
-    client.Put("a", "1")
-    cfg.wait_for_client = lambda number: None
-    client.Put("a", "2")
-    assert cfg.operations == 2
 
 
 @pytest.mark.parametrize(("called", "healed"), [(5, 1), (1, 5)])

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 import pytest
 
 from conftest import REPOSITORY
+from labrun.installation.lab_files import ATTACHED
 from labrun.installation.labs import DEFAULT_LAB
 from labrun.labs.raft.rules import Monitor
 from labrun.run.tools import tools_of
@@ -27,7 +28,7 @@ CORRECT, HASTY = REPOSITORY / "raft/raft.py", BROKEN / "half_the_votes_are_enoug
 
 def run_two_groups(first, second) -> tuple[Journal, RuleCheck]:
     """Let two groups of three Rafts elect their leaders, and then disconnect each server for a while."""
-    world = World("two groups", fresh=[*LAB, BROKEN], limit=60.0)
+    world = World("two groups", fresh=[*LAB, BROKEN], subpackages=ATTACHED, limit=60.0)
     journal = Journal(world.now)
     rules = RuleCheck(journal, tools_of(DEFAULT_LAB).rules(), durable=False, virtual=True).follow()
 
@@ -38,7 +39,7 @@ def run_two_groups(first, second) -> tuple[Journal, RuleCheck]:
         def make(peers, me, persister, group=0):
             return makers[group](peers, me, persister, channel())
 
-        trial = world.import_module("labrpc.harness").Trial({"server": make}, "1", lambda line: None, journal)
+        trial = world.import_module("labrun.harness.config").Trial({"server": make}, "1", lambda line: None, journal)
         with trial.make_config(3) as cfg:
             groups = [cfg, cfg.add_group(3, 1)]
             cfg.sleep(2)

@@ -4,6 +4,8 @@ import ast
 import functools
 import graphlib
 import re
+import subprocess
+import sys
 import tomllib
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -11,10 +13,9 @@ from pathlib import Path
 
 import pytest
 
-import raft.config
 from conftest import REPOSITORY
 from labrun.hunt.plan import hunts_of
-from labrun.installation.lab_files import STUDENT_PACKAGES
+from labrun.installation.lab_files import ATTACHED, STUDENT_PACKAGES
 from labrun.installation.labs import LABS, PARTS, PIECES
 
 LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsim", "labwatch", "labrun", "labgrade"]
@@ -22,6 +23,7 @@ LAYERS = ["labgob", "labrpc", "raft", "kvraft", "shardctrler", "shardkv", "labsi
 FOLDERS = {
     "labsim": ["code_origin errors trace", "scheduler", "race", "modules", "world"],
     "labwatch": [
+        "wording command_summary declared_fields stacks",
         "messages journal stored_journal trial_model",
         "source",
         "state",
@@ -31,9 +33,25 @@ FOLDERS = {
         "detectors picture",
         "grouped_model",
     ],
+    "labrun": [
+        "check_python",
+        "installation",
+        "harness",
+        "trial_id stored_finding record",
+        "solution",
+        "guards",
+        "run",
+        "explain",
+        "hunt report",
+        "labs",
+        "session",
+        "check",
+        "plugin",
+    ],
     "labrun.run.isolated": ["library_folders protocol", "server judge"],
     "labrun.labs.raft": [
         "description apply_channel requirements",
+        "harness",
         "model",
         "variables",
         "places narrator",
@@ -159,20 +177,14 @@ def test_lab_uses_only_the_labs_before_it() -> None:
         assert not [(module, name) for module in own for name in all_imports()[module] if lies_in(name, later)]
 
 
-def test_only_the_plugins_know_pytests_session() -> None:
-    """The grader and the tools run and explain trials without it."""
-    plugins = ("labrun.plugin", "labrun.session", "labrun.check")
-    others = [module for module in FILES if lies_in(module, ["labrun"]) and not lies_in(module, plugins)]
-    assert not [(module, name) for module in others for name in all_imports()[module] if lies_in(name, plugins)]
-
-
 def test_class_name_means_one_thing() -> None:
     """Each lab has a Config and a Clerk, as in Go. Events and frames are written with their module, as in `j.Sent`."""
     exempt = ["labwatch.journal", "labrun.run.isolated.protocol.frames", "labsim.modules.library_threading"]
     places = defaultdict(list)
     for module, file in FILES.items():
         is_for_students = lies_in(module, STUDENT_PACKAGES) and "._harness" not in module
-        if module not in exempt and not is_for_students:
+        is_config = module.endswith("harness.config")
+        if module not in exempt and not is_for_students and not is_config:
             for name in re.findall(r"(?m)^class ([A-Z]\w*)", file.read_text()):
                 places[name].append(module)
     assert {name: modules for name, modules in places.items() if len(modules) > 1} == {}
@@ -183,13 +195,42 @@ def test_description_agrees_with_its_tools(lab) -> None:
     assert lab.has_hunts == all(part.name in hunts_of(lab) for part in lab.parts)
 
 
-def test_table_of_config_go_names_the_file_of_each_function() -> None:
-    table = raft.config.__doc__.split("\n\n")[2]
-    _, *cells = re.split(r"(\S+\.py)", table)
-    for file, functions in zip(cells[::2], cells[1::2], strict=True):
-        for function in functions.split(","):
-            assert f"def {function.split()[-1].strip('()')}(" in (REPOSITORY / file).read_text()
-    assert cells
+FUNCTIONS_OF_CONFIG_GO = """
+    make_config crash1 checkLogs applier ingestSnap applierSnap start1 checkTimeout cleanup connect disconnect rpcCount
+    rpcTotal setunreliable bytesTotal setlongreordering checkOneLeader checkTerms checkNoLeader nCommitted wait one begin
+    end LogSize randstring checkFinished
+"""
+
+
+def test_two_files_have_all_functions_of_config_go() -> None:
+    source = FILES["raft.config"].read_text() + FILES["labrpc.harness.config"].read_text()
+    assert not [name for name in FUNCTIONS_OF_CONFIG_GO.split() if f" def {name}(" not in source]
+
+
+def test_port_stays_small() -> None:
+    program = "import sys, raft.config; print(*sys.modules)"
+    loaded = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
+    files = [FILES[module] for module in loaded.stdout.split() if module in FILES]
+    assert 0 < sum(file.read_bytes().count(b"\n") for file in files) <= 5500
+
+
+WORLDS_MODULES = [module for module in FILES if lies_in(module, ["labgob", "labrpc", *STUDENT_PACKAGES, *ATTACHED])]
+
+
+def test_modules_of_a_world_import_only_each_other_and_plain_functions() -> None:
+    """A module of the process has the real `threading` and `time`, and another labgob."""
+    plain = {"labwatch.wording", "labwatch.declared_fields"}
+    imported = {name for module in WORLDS_MODULES for name in all_imports()[module] if name in FILES}
+    assert imported - set(WORLDS_MODULES) <= plain
+
+
+def test_modules_of_a_world_import_nothing_lazily() -> None:
+    """Later worlds could not share such a module (labsim.modules.shared_modules)."""
+    assert not [module for module in WORLDS_MODULES if re.search(r"(?m)^lazy ", FILES[module].read_text())]
+
+
+def test_no_module_has_the_future_import() -> None:
+    assert not [module for module, file in FILES.items() if re.search(r"(?m)^from __future__", file.read_text())]
 
 
 @pytest.mark.parametrize("package", LAYERS)

@@ -1,4 +1,4 @@
-"""Tests of raft.config with scripted Rafts."""
+"""Tests of raft.config with scripted Rafts, as the plugin extends it."""
 
 import _thread
 import queue
@@ -19,9 +19,10 @@ from conftest import REPOSITORY
 from labrpc.harness.config import KILL_PATIENCE
 from labrpc.harness.trial import Figures
 from labrun.harness.cluster import LEAK_LIMIT
+from labrun.labs.raft.harness.config import Trial
 from labwatch.stacks.leaks import LeakWarning
 from raft.api import ApplyMsg
-from raft.config import TIME_LIMIT, Config, LabFailure, Trial
+from raft.config import TIME_LIMIT, Config, LabFailure
 from support.scripted_servers import Ping, Raft, raises, save
 
 pytestmark = [pytest.mark.quick, pytest.mark.platform]
@@ -32,7 +33,7 @@ class Cluster:
     lines: list[str] = field(default_factory=list)
 
     def make(self, n: int, snapshot: bool = False, unreliable: bool = False, make: Any = Raft) -> Config:
-        trial = Trial(make, "seed", self.lines.append)
+        trial = Trial({"raft": make}, "seed", self.lines.append)
         self.cfg = trial.make_config(n, snapshot=snapshot, unreliable=unreliable)
         self.trial = trial
         self.pauses: list[float] = []
@@ -260,25 +261,22 @@ def test_wait_ends_at_the_time_limit(cluster: Cluster) -> None:
 def test_wait_leaves_the_time_limit_to_a_simulated_world_and_has_none_after_cleanup(cluster):
     cfg = cluster.make(1)
     cfg.seconds = lambda: 121
-    cluster.trial._in_virtual_time = True
+    cluster.trial.is_virtual = True
     Config.sleep(cfg, 0)
-    cluster.trial._in_virtual_time = False
+    cluster.trial.is_virtual = False
     with raises("test took longer than 120 seconds"):
         Config.sleep(cfg, 0)
     cfg.cleanup()
     cfg._check_timeout_in_wait()
 
 
-def test_overtime_counts_only_while_a_test_runs_with_the_labs_limit(cluster):
+def test_overtime_counts_only_while_a_test_runs(cluster):
     cfg, overtime = cluster.make(1), cluster.trial.overtime
     cfg.end()
     cfg.seconds = lambda: 125
     assert overtime() == 0
     cfg.begin("second part")
     assert overtime() == 5
-    cfg.checkTimeout = lambda: None  # a course's own
-    assert overtime() == 0
-    del cfg.checkTimeout
     cfg.cleanup()
     assert overtime() == 0
 
@@ -355,7 +353,7 @@ class HoldsItsLock(Raft):
 
 
 @pytest.mark.parametrize("end", [lambda cfg: cfg.crash1(0), lambda cfg: cfg.__exit__(None, None, None)])
-@pytest.mark.filterwarnings("error::raft.config.LeakWarning")  # the threads only wait for the same lock
+@pytest.mark.filterwarnings("error::labwatch.stacks.leaks.LeakWarning")  # the threads only wait for the same lock
 def test_hanging_kill_fails_and_names_lock_holder(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: Callable[[Config], object]
 ) -> None:
@@ -439,7 +437,7 @@ def test_clean_up_is_complete_if_a_leak_is_an_error() -> None:
             assert not thread.is_alive()
 
 
-@pytest.mark.filterwarnings("ignore::raft.config.LeakWarning")
+@pytest.mark.filterwarnings("ignore::labwatch.stacks.leaks.LeakWarning")
 def test_traced_cleanup_returns_despite_stuck_threads(monkeypatch: pytest.MonkeyPatch) -> None:
     def traced() -> None:
         sys.settrace(lambda *_: None)
@@ -801,7 +799,7 @@ def test_service_makes_a_snapshot_every_ten_commands(cluster: Cluster) -> None:
     assert [index for index, _ in rf.snapshots] == [9, 19]
     rf.persister.SaveStateAndSnapshot(b"state", rf.snapshots[1][1])
     cfg.start1(0)
-    assert cfg._services._current[0].log == {0: None, **{i: i * 100 for i in range(1, 20)}}
+    assert cfg._services[0].log == {0: None, **{i: i * 100 for i in range(1, 20)}}
     cluster.raft(0).apply(20, 2000)  # the command after the snapshot is the next one expected
     cfg.wait(20, 1, -1)
 

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from labrpc.harness import TrialObserver
+from labrpc.harness.observer import TrialObserver
 from raft._harness.observed_raft import last_accepted
 from raft._harness.received_values import read_message, whole_number
 from raft.api import ApplyMsg

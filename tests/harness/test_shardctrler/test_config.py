@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
+from labrun.labs.shards.controller_harness.config import Trial
 from shardctrler._harness.client import ControllerOperation
 from shardctrler.api import Config
-from shardctrler.config import Trial
 from support.scripted_servers import MAKERS, raises
 
 pytestmark = pytest.mark.quick

@@ -2,7 +2,7 @@
 
 import pytest
 
-from shardkv.config import Trial
+from labrun.labs.shards.harness.config import Trial
 from support.scripted_servers import MAKERS, raises, reached_by, save
 
 pytestmark = pytest.mark.quick

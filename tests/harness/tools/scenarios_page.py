@@ -11,15 +11,13 @@ import inspect
 import re
 from collections.abc import Callable
 
-import kvraft.config
-import shardctrler.config
-import shardkv.config
 from kvraft._harness.client import Client
 from labgrade.base.paths import DOCS
 from labrpc import Network
 from labrun import HOME
 from labrun.hunt.plan import hunts_of
 from labrun.installation.labs import PARTS, lab_of_part
+from labrun.labs.kv.harness.config import Config as ServiceConfig
 from labrun.labs.raft.harness.crashes import Crashes
 from labrun.labs.raft.harness.delays import Delays
 from labrun.labs.raft.harness.duties import Duties
@@ -29,6 +27,8 @@ from labrun.labs.raft.harness.steering import RaftSteering
 from labrun.labs.raft.harness.walk import RaftWalk
 from labrun.labs.service.harness.steering import ServiceSteering
 from labrun.labs.service.harness.walk import Walk
+from labrun.labs.shards.controller_harness.config import Config as ControllerConfig
+from labrun.labs.shards.harness.config import Config as ShardedConfig
 from labrun.labs.shards.harness.moving_shard import HeldMessage, MovingShard
 from labrun.labs.shards.harness.steering import ShardSteering
 from labrun.labs.shards.harness.walk import ShardWalk
@@ -45,7 +45,7 @@ CALL_IN_A_STRING = re.compile(r"""(?:"cfg[\w.]*\.(?=\w+\()|\b(?:step|call)\(\s*"
 
 CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the order of the labs
     "arrival": (SnapshotArrival,),
-    "cfg": (kvraft.config.Config, shardctrler.config.Config, shardkv.config.Config),
+    "cfg": (ServiceConfig, ControllerConfig, ShardedConfig),
     "cfg.crashes": (Crashes,),
     "cfg.delays": (Delays,),
     "cfg.duties": (Duties,),

@@ -4,7 +4,7 @@ import io
 
 import pytest
 
-from labrpc.harness import Persister
+from labrpc.harness.persister import Persister
 
 pytestmark = pytest.mark.quick
 

@@ -1,4 +1,4 @@
-"""Tests of labrpc.harness on a protocol that is not Raft: clients, groups and hanging calls, in each way to run."""
+"""Tests of labrun.harness.config, on a protocol that is not Raft: clients, groups and hanging calls, in each way to run."""
 
 import subprocess
 import sys
@@ -7,7 +7,7 @@ import time
 import pytest
 
 from conftest import REPOSITORY, needs_fork
-from labrpc.harness import Trial
+from labrun.harness.config import Trial
 from labwatch import Journal
 from labwatch.journal import Sent
 

@@ -58,13 +58,8 @@ def test_solution_sees_the_environment_and_all_of_sys_and_its_repr_is_not_called
 
 LONG_TEST = """
 import pytest
-import raft.config
 
-@pytest.fixture(autouse=True)
-def limit():
-    raft.config.TIME_LIMIT = 140
-
-@pytest.mark.parametrize("seconds", [130, 150])
+@pytest.mark.parametrize("seconds", [110, 130])
 def TestLong2A(make_config, seconds):
     with make_config(1) as cfg:
         cfg.sleep(seconds)
@@ -72,7 +67,7 @@ def TestLong2A(make_config, seconds):
 
 
 @pytest.mark.parametrize("mode", VIRTUAL)
-def test_course_may_change_the_time_limit(lab, mode):
+def test_time_limit_counts_virtual_time(lab, mode):
     result = lab.run_quick(*mode.split(), source=LONG_TEST)
     result.assert_outcomes(passed=1, failed=1)
-    assert "test took longer than 140 seconds" in result.stdout.str()
+    assert "test took longer than 120 seconds" in result.stdout.str()

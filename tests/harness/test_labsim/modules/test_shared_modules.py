@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from labrun import LAB
-from labrun.installation.lab_files import harness_of
+from labrun.installation.lab_files import ATTACHED, harness_of
 from labrun.installation.labs import DEFAULT_LAB
 from labrun.run.simulated_world import STATELESS
 from labsim import World
@@ -80,8 +80,8 @@ def test_harness_is_shared_and_keeps_nothing_of_its_first_world(monkeypatch: pyt
     monkeypatch.setattr(shared_modules, "_known", {})
     configs, schedulers = [], []
     for seed in "ab":
-        with World(seed, fresh=LAB, keep=harness_of(DEFAULT_LAB), stateless=STATELESS) as world:
-            configs.append(world.import_module("raft.config"))
+        with World(seed, fresh=LAB, subpackages=ATTACHED, keep=harness_of(DEFAULT_LAB), stateless=STATELESS) as world:
+            configs.append(world.import_module(DEFAULT_LAB.harness))
             schedulers.append(weakref.ref(world.scheduler))
     del world
     gc.collect()

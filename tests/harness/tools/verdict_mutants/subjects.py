@@ -25,8 +25,12 @@ class Code(NamedTuple):
 
 SUBJECTS = {
     "checks": (
-        Code("labrpc/harness/config.py", only="end check checkTimeout _check_timeout_in_wait _overtime _fail_later"),
-        Code("raft/config.py", only="check* _states nCommitted _count_applied wait one _agree"),
+        Code("labrpc/harness/config.py", only="end check checkTimeout _check_timeout_in_wait _fail_later"),
+        Code("labrun/harness/cluster.py", only="_overtime"),
+        Code(
+            "raft/config.py",
+            only="check* _states nCommitted _count_applied wait one _agree applier* ingestSnap _receive equal",
+        ),
         Code("labrun/labs/raft/harness/services.py"),
         Code("raft/_harness/observed_raft.py"),
         Code("raft/_harness/received_values.py"),
@@ -35,14 +39,17 @@ SUBJECTS = {
         Code("kvraft/config.py", only="check* partition connect _must_answer_since"),
         Code("kvraft/workload.py"),
         Code("kvraft/_harness/clerk_config.py", only="check* _check* wait_for*"),
+        Code("labrun/labs/service/harness/cluster.py", only="check* _check* state_size_of_majority"),
+        Code("labrun/labs/kv/harness/config.py", only="check*"),
+        Code("labrun/labs/shards/harness/config.py", only="check*"),
         Code("kvraft/_harness/client.py", only="Get check _record"),
         Code("shardctrler/config.py", only="check* reject"),
-        Code("labrun/labs/shards/controller_harness/invariants.py", without="describe_configs _describe"),
+        Code("labrun/labs/shards/controller_harness/invariants.py", without="_describe"),
         Code("shardkv/config.py", only="check* saved_bytes"),
         Code("shardkv/workload.py"),
     ),
     "linearizability": (
-        Code("kvraft/_harness/history.py", without="describe _explain _tail"),
+        Code("kvraft/_harness/history.py", without="_explain"),
         Code("kvraft/_harness/linearizability.py"),
         Code("kvraft/_harness/contradictions.py"),
         Code("kvraft/_harness/operation.py", only="by_key"),

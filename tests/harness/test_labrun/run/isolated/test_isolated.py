@@ -20,6 +20,7 @@ import pytest
 
 import labgob
 from conftest import REPOSITORY, Lab, needs_fork
+from labrun.labs.raft.harness.config import Trial
 from labrun.labs.raft.isolated import judge as raft_judge
 from labrun.run import busy_machine
 from labrun.run.busy_machine import TooBusy
@@ -34,7 +35,7 @@ from labrun.solution import load, locate
 from labrun.solution.shared_state import shared
 from labrun.solution.solutions import Solutions
 from labwatch.stacks.leaks import LeakWarning
-from raft.config import LabFailure, Trial
+from raft.config import LabFailure
 from support.virtual_trials import run_failing, run_or_raise
 
 pytestmark = [pytest.mark.quick, needs_fork]
@@ -159,7 +160,7 @@ class Servers:
     @contextlib.contextmanager
     def here(self, body: str = "", top: str = "") -> Iterator[Trial]:
         with load.loaded(self.find(body, top)) as module:
-            yield Trial(module.Make, "1:TestX", print)
+            yield Trial({"raft": module.Make}, "1:TestX", print)
 
 
 @pytest.fixture
@@ -282,7 +283,7 @@ def test_apply_channel_put_returns_after_receipt_or_timeout(servers: Servers) ->
             return "taken", 0, False
     """
     with servers.cluster(1, body) as cfg:
-        with cfg._services._mu:  # the applier needs this lock for the first message
+        with cfg._logs_mu:  # the applier needs this lock for the first message
             assert cfg.rafts[0].Start(1)[0] == "taken"
             assert cfg.rafts[0].Start(1)[0] == "Full()"
         servers.wait_for(lambda: cfg.nCommitted(1) == (1, 1))

@@ -263,11 +263,10 @@ def test_time_at_a_debugger_prompt_does_not_count(run: Run, monkeypatch: pytest.
 def test_loop_of_the_test_ends_after_the_time_limit(lab) -> None:
     source = """
 import time
-import raft.config
 
 def test_polls(make_config):
     with make_config(1) as cfg:
-        raft.config.TIME_LIMIT = -100
+        cfg._t0 -= 220
         while True:
             time.sleep(0.05)
 """

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 import pytest
-from raft._harness.scenarios import delays
 
 import labrpc
 from labrpc.harness.observer import NoObserver
+from labrun.labs.raft.harness import delays
 from labrun.labs.raft.harness.delays import Delays
 
 pytestmark = pytest.mark.quick

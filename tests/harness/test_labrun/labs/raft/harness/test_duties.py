@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from labrun.labs.raft.harness.config import Trial
 from labrun.labs.raft.harness.duties import Duties, favouring
-from raft.config import Trial
 from support.scripted_servers import Clock, Raft, raises
 
 pytestmark = pytest.mark.quick
@@ -20,11 +20,11 @@ class Cluster:
 
     def __init__(self):
         self.lines = []
-        self.cfg = Trial(Raft, "seed", self.lines.append).make_config(3)
+        self.cfg = Trial({"raft": Raft}, "seed", self.lines.append).make_config(3)
         self.rafts = self.cfg.rafts
         self.clock = Clock(self.cfg)
         self.one = Mock()
-        self.duties = Duties(self.cfg, self.cfg._services, self.one)
+        self.duties = Duties(self.cfg, self.cfg._steered_services, self.one)
 
     def set_state(self, server, term, leads):
         self.rafts[server].state = term, leads

@@ -14,10 +14,10 @@ from typing import Any
 
 import pytest
 
+from labrun.labs.raft.harness.config import Trial
 from labwatch.stacks.frames import copy_frames
 from labwatch.stacks.leaks import MAX_ROUNDS, SwallowedExitWarning, end_threads, wait_for_threads
 from raft.api import ApplyMsg
-from raft.config import Trial
 
 pytestmark = [pytest.mark.quick, pytest.mark.platform, pytest.mark.filterwarnings("error")]  # such as a LeakWarning
 
@@ -118,7 +118,7 @@ def trial(rafts: list[Raft]) -> Trial:
         rafts.append(Raft(*args))
         return rafts[-1]
 
-    return Trial(make, "seed", print)
+    return Trial({"raft": make}, "seed", print)
 
 
 @pytest.mark.parametrize(

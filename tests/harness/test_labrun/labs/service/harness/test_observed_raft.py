@@ -9,7 +9,7 @@ import pytest
 
 import labgob
 from conftest import Lab
-from labrun.labs.service.harness.observed_raft import RaftMaker
+from labrun.labs.service.harness.observed_raft import ObservedRaftMaker
 from labwatch.command_summary import summarize
 from labwatch.journal import as_json
 from raft.api import ApplyCh, ApplyMsg
@@ -58,7 +58,7 @@ class Raft:
 def test_journal_has_accepted_commands_and_snapshots_of_a_service() -> None:
     fake = FakeTrial()
     make: Any = Raft
-    maker = RaftMaker(make, (1, 1), fake.journal)
+    maker = ObservedRaftMaker(make, (1, 1), fake.journal)
     rf = maker([], 1, Persister(), ApplyCh())
     assert (rf.Start("no"), rf.Start(Op("Put", 7))) == ((4, 2, False), (4, 2, True))
     rf.Snapshot(4, b"data")
@@ -74,7 +74,7 @@ def test_journal_has_accepted_commands_and_snapshots_of_a_service() -> None:
 def test_raft_that_waits_for_a_full_queue_goes_on_when_its_server_is_killed() -> None:
     make: Any = Raft
     channel: Any = queue.Queue(1)
-    maker = RaftMaker(make, (1, 1), FakeTrial().journal)
+    maker = ObservedRaftMaker(make, (1, 1), FakeTrial().journal)
     put = maker([], 1, Persister(), channel).applyCh.put
     put(ApplyMsg(True, "first", 1))
     with pytest.raises(queue.Full):

@@ -3,7 +3,7 @@
 import pytest
 
 from kvraft._harness.operation import Operation
-from kvraft.config import Trial
+from labrun.labs.kv.harness.config import Trial
 from support.scripted_servers import MAKERS, Clock, raises, save
 
 pytestmark = pytest.mark.quick
