@@ -151,7 +151,7 @@ def _add_commands_for_corrections(commands: Commands) -> None:
     add("--cluster", metavar="ADDRESS", help=CLUSTER)
 
     add = _add_command(
-        commands, "remove", "remove a submission from the results, until its files change or you `regrade` it"
+        commands, "remove", "remove a submission from the results, until its solution changes or you `regrade` it"
     )
     add("out", type=Path, metavar="OUT", help=OUT)
     add("names", nargs="+", metavar="NAME", help=NAME)
