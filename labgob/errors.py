@@ -47,9 +47,9 @@ def warn_of_change(problem: str) -> None:
 def _issue(warning: LabgobWarning) -> None:
     """Warn at the line that called labgob or labrpc. Modules that set `__tracebackhide__` belong to the harness."""
     depth, frame = 1, sys._getframe()
-    while frame.f_back and (
-        frame.f_globals["__name__"].partition(".")[0] in ("labgob", "labrpc")
-        or frame.f_globals.get("__tracebackhide__")
-    ):
+    while frame.f_back:
+        is_in_port = frame.f_globals["__name__"].partition(".")[0] in ("labgob", "labrpc")
+        if not is_in_port and not frame.f_globals.get("__tracebackhide__"):
+            break
         depth, frame = depth + 1, frame.f_back
     warnings.warn(warning, stacklevel=depth)

@@ -31,6 +31,7 @@ from labrun.stored_finding import (
     warning_of,
 )
 from labrun.trial_id import TrialKey
+lazy from labwatch.wording import shown
 
 SCHEMA = 2
 MAX_FACTS = 20_000  # characters
@@ -312,8 +313,6 @@ def is_harm(e: BaseException) -> bool:
 
 def message_of(e: BaseException) -> str:
     """The lab's message, or the exception, as one sanitized line."""
-    from labwatch.wording import shown  # not above: every project loads this module
-
     if isinstance(e, AssertionError) and hasattr(e, "message"):  # LabFailure, or a simulated world's copy of it
         return shown(str(e.message))
     try:
@@ -332,8 +331,6 @@ def message_of(e: BaseException) -> str:
 
 def facts_of(e: BaseException) -> str:
     """The whole text of an exception, sanitized."""
-    from labwatch.wording import shown  # not above: every project loads this module
-
     try:
         return shown(str(e), MAX_FACTS)
     except Exception:  # the solution's own class may raise anything

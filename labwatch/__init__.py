@@ -10,6 +10,6 @@ No code of the solution runs here, because messages are read from their bytes. S
 can observe a trial in virtual time without using any of that time.
 """
 
-from labwatch.journal import Journal
+lazy from labwatch.journal import Journal  # a server process needs only labwatch.stacks
 
 __all__ = ["Journal"]

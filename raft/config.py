@@ -26,6 +26,7 @@ import labgob
 import labrpc
 from labrpc.harness import config as shared
 from labrpc.harness.check_events import RunningCheck
+from labrpc.harness.config import TIME_LIMIT
 from labrpc.harness.failures import LabFailure
 from labrpc.harness.instance import Instance
 from labrpc.harness.observer import TrialObserver
@@ -37,7 +38,7 @@ from raft._harness.observed_raft import ObservedRaft, check_methods, checked_sta
 from raft._harness.received_values import read_message
 from raft.api import ApplyCh, ApplyMsg, MakeRaft, Raft, SnapshotRaft
 
-__all__ = ["Config", "LabFailure", "RaftElectionTimeout", "SnapShotInterval", "Trial"]
+__all__ = ["TIME_LIMIT", "Config", "LabFailure", "RaftElectionTimeout", "SnapShotInterval", "Trial"]
 
 __tracebackhide__ = True  # a failure points at the line of the lab test, not in here
 
@@ -253,7 +254,8 @@ class Config(shared.Config, RaftGroup):
     def _receive(self, service: ServiceState, applyCh: ApplyCh, rf: Raft) -> ApplyMsg | None:
         """Return the next message, or None at the end. A killed Raft may put None, in place of closing the channel."""
         received = applyCh.get()
-        if received is None and (applyCh._closed or is_killed(rf)):
+        may_end = applyCh._closed or is_killed(rf)
+        if received is None and may_end:
             return None
         message = read_message(received)
         if isinstance(message, str):

@@ -94,7 +94,8 @@ class _Key:
             if puts := [write.called for write in new if write.kind == "Put"]:
                 horizon = max(horizon, *puts)
                 finished = [write for write in finished if write.returned >= horizon]
-            if previous and not puts and previous.returned <= get.returned and get.value.startswith(previous.value):
+            may_extend_previous = previous and not puts and previous.returned <= get.returned
+            if previous and may_extend_previous and get.value.startswith(previous.value):
                 start = len(previous.value)
             else:
                 start, new, counts = 0, finished, Counter()

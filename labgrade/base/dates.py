@@ -13,6 +13,8 @@ from collections.abc import Iterable, Mapping
 from datetime import date, datetime, timedelta, timezone, tzinfo
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError, available_timezones
 
+lazy import dateparser  # importing it takes long, and the autograder does without it
+
 _DAY = r"(?P<first>\d+)(?P<separator>[-./])(?P<second>\d+)(?P=separator)(?P<third>\d+)"
 _TIME = r"[ T,]+(?P<hour>\d+):(?P<minute>\d\d)(?::(?P<seconds>\d*)[\d.]*)?(?: ?(?P<meridiem>[AP])\.?M\b\.?)?"
 # After a time, the space before an offset is optional. After a day alone, "+2" is no offset: it may mean two days.
@@ -107,7 +109,6 @@ def read_day_in_words(text: str) -> date | None:
     has_year = any(re.fullmatch(r"20\d\d", each) for each in numbers)
     if len(numbers) != expected_numbers or not has_year:
         return None
-    import dateparser  # not above: importing it takes long, and the autograder does without it
 
     time = dateparser.parse(text, languages=LANGUAGES, settings={"STRICT_PARSING": True, "PARSERS": ["absolute-time"]})
     if time is None:

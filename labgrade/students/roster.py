@@ -11,6 +11,8 @@ import re
 from collections import Counter
 from collections.abc import Mapping
 
+lazy import charset_normalizer  # the autograder does without it
+
 from labgrade.base.dates import END_OF_DAY, Dates
 from labgrade.base.delay import Delay
 from labgrade.base.errors import GradingError
@@ -134,7 +136,6 @@ class Roster:
     def _decode(self, data: bytes) -> str:
         if data.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
             raise GradingError(f"{self.file} is a workbook: save it as CSV (UTF-8)")
-        import charset_normalizer  # not above: the autograder does without it
 
         # At the default threshold, version 3.3 takes a list with many accents for garbage
         readings = charset_normalizer.from_bytes(data, cp_isolation=ENCODINGS, threshold=0.5)

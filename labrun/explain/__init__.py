@@ -22,6 +22,9 @@ from labrun.run.trial_settings import LabTest
 from labrun.stored_finding import NO_FAILURE, StoredFinding, likely_cause
 from labwatch.findings.finding import no_cause, no_facts
 from labwatch.wording import shown
+lazy from labrun.explain.stored_form import store_causes, store_failure, store_race
+lazy from labwatch.findings.detection import detect, link
+lazy from labwatch.findings.highlights import choose_lines
 
 SELF_EXPLANATORY = ("exit", "forbidden")  # a call such as breakpoint() has cut the trial short, so all else is missing
 
@@ -44,10 +47,6 @@ class Explanation(NamedTuple):
 
 def explain(result: TrialResult, test: LabTest | None = None, *, all_pieces: bool = True) -> Explanation:
     """Explain a failure, or the warning of a trial that has passed. With a `test`, the trial may run again."""
-    from labrun.explain.stored_form import store_causes, store_failure, store_race
-    from labwatch.findings.detection import detect, link
-    from labwatch.findings.highlights import choose_lines
-
     if test is not None:
         result = rerun(result, test, all_pieces=all_pieces)
 

@@ -10,21 +10,18 @@ An excerpt keeps three promises, however few of its statements fit onto a screen
 import ast
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from labrun.explain.sanitizing import sanitize_facts
 from labrun.stored_finding import Excerpt, Mark, Note, Statement
 from labwatch.findings.control_flow import ControlFlow, flow_in_recording, flow_in_visit, flow_up_to
 from labwatch.source.outline import FunctionOutline, OutlineRow, outline_around
 from labwatch.wording import one_line
-
-if TYPE_CHECKING:
-    from labwatch import Journal
-    from labwatch.findings.fact import Fact
-    from labwatch.findings.highlights import Highlight
-    from labwatch.source import Line, Source
-    from labwatch.state.recording import Recording
-    from labwatch.state.visits import Visit
+lazy from labwatch import Journal
+lazy from labwatch.findings.fact import Fact
+lazy from labwatch.findings.highlights import Highlight
+lazy from labwatch.source import Line, Source
+lazy from labwatch.state.recording import Recording
+lazy from labwatch.state.visits import Visit
 
 CONTEXT = 4  # statements before and after a line
 MAX_STATEMENTS = 14  # before and after a line that stands for its function

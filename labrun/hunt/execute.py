@@ -34,6 +34,7 @@ from labsim import Unsupported
 from labsim.scheduler.core import Schedule
 from labwatch.source import Source
 from labwatch.stacks.frames import paused_garbage_collector
+lazy from labrun.explain.inspection import inspect_trial
 
 __tracebackhide__ = True
 
@@ -268,8 +269,6 @@ def _add_symptoms(outcome: Outcome, result: TrialResult) -> None:
 
     A warning's text names the first wrong step that had an effect, because the warning may follow from it.
     """
-    from labrun.explain.inspection import inspect_trial  # not above: other hunts do without the detectors
-
     findings, unchecked = inspect_trial(result) if result.recording else ((), ())
     found = [*(f"{wrong.certainty}: {wrong.kind} at {wrong.place}" for wrong in findings), *unchecked]
     if result.error is not None:

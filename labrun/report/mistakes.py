@@ -18,6 +18,7 @@ from typing import Literal, NamedTuple
 
 from labrun.record import WRONG_RESULTS, Kind, Record, without_numbers
 from labrun.stored_finding import Excerpt, StoredFinding
+lazy from labwatch.findings.finding import LOCK_CYCLE, LOCK_TAKEN_TWICE
 
 MAX_SYMPTOM = 60  # characters; the rest of a message has mostly values
 
@@ -81,8 +82,6 @@ class Occurrence:
 
 def _proof_of_failure(main: StoredFinding, record: Record) -> Proof | None:
     """Return the proof in a failed trial, whose main finding is `main`; None if its diagnosis is only a guess."""
-    from labwatch.findings.finding import LOCK_CYCLE, LOCK_TAKEN_TWICE  # not above: every project loads this module
-
     if record.cause == "race":  # trials meet the race on a field at different pairs of lines, so only the field counts
         return Proof("race", main.kind)
     raising_line = main.place or main.code

@@ -11,9 +11,9 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from labrun.record import Record
-from labrun.report.code_rows import chain_rows, excerpt_rows, note_rows
 from labrun.report.sentences import count_rows, short_ids, split_message, wrap
 from labrun.stored_finding import CALLS, Excerpt, ShownCode, Statement, StoredFinding
+lazy from labrun.report.code_rows import chain_rows, excerpt_rows, note_rows
 
 Section = tuple[str, str]  # title and text
 

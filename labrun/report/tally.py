@@ -6,8 +6,8 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from labrun.record import Record
-from labrun.report.scoring import Counted
 from labrun.trial_id import TrialKey
+lazy from labrun.report.scoring import Counted
 
 Verdict = Literal["passed", "warning", "rule", "unsafe", "race", "duty", "failure"]
 """The worst thing in a trial. All but the last have passed the test's own checks, and a policy says what they cost."""

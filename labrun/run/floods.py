@@ -21,6 +21,7 @@ from typing import Any
 from labrpc import Request
 from labrun.run.stalls import SimulatedStalls
 from labwatch.journal import Event, Sent
+lazy from labwatch.findings.busy_senders import count_piled_up
 
 __tracebackhide__ = True
 
@@ -110,8 +111,6 @@ class FloodWatch:
         return []
 
     def _fail(self, method: str, sender: int, receiver: int, threads: list[int]) -> None:
-        from labwatch.findings.busy_senders import count_piled_up  # not above: passing trials do without findings
-
         cfg = self._cfg
         if cfg._trial.failure is not None or cfg.checkFinished():
             return

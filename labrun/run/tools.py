@@ -7,6 +7,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from labrun.installation.description import Lab
 from labrun.installation.labs import DEFAULT_LAB
+lazy from labwatch.detectors import DETECTORS, INSPECTIONS
+lazy from labwatch.findings.examined_model import PlainModel
+lazy from labwatch.views.narrator import PlainNarrator
 
 if TYPE_CHECKING:
     from labrun.run.watchers.rule_check import RuleSet
@@ -31,7 +34,7 @@ class Diagnostics[Model](NamedTuple):
 class Tools:
     """The tools for any protocol. A lab's folder in labrun.labs has a subclass, which its description names.
 
-    Each method imports the code that it returns, because a run that passes needs little of this code. A subclass may
+    Tools import lazily the code that they return, because a run that passes needs little of it. A subclass may
     add `hunts` (labrun.hunt.plan.HuntTools) and `judge` (labrun.run.isolated.judge.judge.JudgeTools).
     """
 
@@ -42,9 +45,6 @@ class Tools:
         return None
 
     def diagnostics(self) -> Diagnostics[Any]:
-        from labwatch.detectors import DETECTORS, INSPECTIONS
-        from labwatch.findings.examined_model import PlainModel
-
         return Diagnostics[PlainModel](PlainModel, DETECTORS, INSPECTIONS)
 
     def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
@@ -57,8 +57,6 @@ class Tools:
 
     def narrator(self) -> type[Narrator[Any]]:
         """Return the class that has the words for columns and pictures."""
-        from labwatch.views.narrator import PlainNarrator
-
         return PlainNarrator
 
     def for_picture(self, trial: Any) -> dict[str, Any]:

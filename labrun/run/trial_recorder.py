@@ -22,6 +22,7 @@ from labwatch.state.critical_sections import CriticalSections
 from labwatch.state.instrument import add_hooks
 from labwatch.state.recorder import Recorder
 from labwatch.state.recording import Part
+lazy from labsim.race.instrument import instrument_tree
 
 
 class TrialRecorder(Recorder):
@@ -82,8 +83,6 @@ def parse_for_hooks(path: str, text: bytes, watched: bool) -> ast.Module:
     """Parse a file. If the race detector watches it, add its hooks before any others, so that it sees no new access."""
     tree = ast.parse(text, path)
     if watched:
-        from labsim.race.instrument import instrument_tree
-
         instrument_tree(tree)
     return tree
 

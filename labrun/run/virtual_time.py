@@ -22,7 +22,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from pathlib import Path
 from types import FrameType, TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labrpc.harness.config import TIME_LIMIT, Config
 from labrpc.harness.failures import LabFailure
@@ -66,10 +66,9 @@ from labsim.trace import Event, compare
 from labwatch import Journal
 from labwatch.stacks.thread_report import describe_hang, describe_thread, list_threads
 from labwatch.stacks.threads import ThreadFacts, function_of
-
-if TYPE_CHECKING:
-    from labrun.run.trial_recorder import TrialRecorder
-    from labwatch.state.recording import Recording
+lazy from labrun.run.trial_recorder import TrialRecorder
+lazy from labsim.race.report import group_by_line
+lazy from labwatch.state.recording import Recording
 
 __tracebackhide__ = True
 
@@ -117,7 +116,6 @@ class VirtualTimeRun(WorldRun):
         if self.settings.window is None:
             yield
             return
-        from labrun.run.trial_recorder import TrialRecorder  # takes time, and passing trials do without
 
         references = self.settings.solutions.reference_files()
         since, until, only_changes, omits_base, shortens = self.settings.window
@@ -246,8 +244,6 @@ class VirtualTimeRun(WorldRun):
                 self.seen.wake_ups = world.scheduler.wake_ups
             self.seen.self_deadlocks = self.trial.self_deadlocks if self.trial else ()
             if world.detector is not None:
-                from labsim.race.report import group_by_line  # as late as the detector itself
-
                 self.seen.races = group_by_line(world.detector.races)
 
     def describe_progress(self) -> str:

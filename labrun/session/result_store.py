@@ -25,7 +25,7 @@ from labrun.hunt.scenario import Scenario
 from labrun.installation.lab_files import HOME, SOLUTIONS
 from labrun.record import without_numbers
 from labrun.report.tally import FAILURES, Verdict
-from labrun.solution import pinned_files
+lazy from labrun.solution import pinned_files
 
 FORMAT = 7
 """Raise this number if a stored result, scenario or seed would mean something else. A run ignores other formats."""

@@ -14,9 +14,9 @@ from pathlib import Path
 from labrun.installation.description import Lab
 from labrun.installation.labs import DEFAULT_LAB, LABS, PARTS, lab_of_part, part_in_name
 from labrun.installation.own_lab import own_lab_around
-from labrun.solution.needed_files import imported_by
 from labrun.solution.package_names import own_packages
 from labrun.trial_id import function_in
+lazy from labrun.solution.needed_files import imported_by
 
 
 def uses_harness_of(lab: Lab, file: Path) -> bool:

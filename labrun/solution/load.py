@@ -25,6 +25,9 @@ from labrun.solution.imports import aliases, solution_finders
 from labrun.solution.libraries import own_libraries
 from labrun.solution.locate import Solution, SolutionError
 from labrun.solution.needed_files import imported_by
+lazy from labrun.installation.code_origin import is_users
+lazy from labrun.solution.parsed_file import encoding_problem
+lazy from labsim.modules.library_threading import libraries_adapted
 
 __tracebackhide__ = True
 
@@ -32,8 +35,6 @@ __tracebackhide__ = True
 @contextlib.contextmanager
 def importable(solution: Solution) -> Iterator[None]:
     """Let imports find the solution's own modules, and write no bytecode next to them. Then end its libraries."""
-    from labsim.modules.library_threading import libraries_adapted  # not in other projects, which import this module
-
     path, write_no_bytecode = sys.path[:], sys.dont_write_bytecode
     sys.path += map(str, solution.folders)
     sys.dont_write_bytecode = True
@@ -115,8 +116,6 @@ def _execute(solution: Solution) -> ModuleType:
 
 def load_error(solution: Solution, e: BaseException) -> SolutionError:
     """The error for a solution whose import raised `e`: a line that says what is wrong, then the solution's lines."""
-    from labrun.installation.code_origin import is_users  # not in other projects, which import this module
-
     if "null bytes" in str(e) and (problem := _find_nul_bytes(solution)):
         return SolutionError(f"cannot load the solution: {problem}")
     frames = [f for f in traceback.extract_tb(e.__traceback__) if is_users(f.filename)]
@@ -141,8 +140,6 @@ def load_error(solution: Solution, e: BaseException) -> SolutionError:
 
 def _find_nul_bytes(solution: Solution) -> str:
     """Describe the first file with NUL bytes that the solution imports; Python's error does not name it."""
-    from labrun.solution.parsed_file import encoding_problem  # a process for one server does without
-
     for file in filter(pinned_files.exists, (solution.file, *solution.modules())):
         if problem := encoding_problem(pinned_files.read(file)):
             return f"{file.name} {problem}"

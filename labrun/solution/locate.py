@@ -22,6 +22,8 @@ from labrun.installation.lab_files import BASES, HOME, PACKAGES, STUDENT_PACKAGE
 from labrun.installation.labs import DEFAULT_LAB
 from labrun.solution import pinned_files
 from labrun.solution.needed_files import imported_by, with_data, with_modules
+lazy from labrun.installation.code_origin import is_harness, lies_in
+lazy from labrun.solution.in_folder import Folder, TooMuchSource
 
 __tracebackhide__ = True
 
@@ -97,11 +99,6 @@ class Solution:
 
     def contains(self, file: Path) -> bool:
         """Whether a file lies in the solution's folders, and is neither the harness's nor a library's."""
-        from labrun.installation.code_origin import (  # not in other projects, which import this module
-            is_harness,
-            lies_in,
-        )
-
         return (
             lies_in(str(file), [str(folder) for folder in (self.root, *self.folders)])
             and not is_harness(str(file))
@@ -170,8 +167,6 @@ def _check_file(path: Path) -> Path:
 
 def _search(path: Path, piece: Piece) -> Path:
     """The main file of a piece in the folder `path`. For a piece of several files, `path` may also be this file."""
-    from labrun.solution.in_folder import Folder, TooMuchSource  # the usual run does without
-
     folder = Folder(path.parent, [path.name]) if path.is_file() else Folder.on_disk(path)
     names = [path.name] if path.is_file() else piece.usual_files
     usual, entry = [name for name in names if name in folder.python], piece.entry_points[0].name

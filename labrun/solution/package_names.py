@@ -20,7 +20,7 @@ from types import ModuleType
 from labrun.installation.description import Lab
 from labrun.installation.lab_files import HOME, PACKAGES
 from labrun.installation.labs import LABS
-from labrun.solution.imports import LOADERS
+lazy from labrun.solution.imports import LOADERS
 
 
 class _LabFinder(MetaPathFinder):

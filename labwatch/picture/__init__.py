@@ -48,6 +48,7 @@ from labwatch.picture.stand_in_logs import StandInLogs
 from labwatch.state.recording import Recording
 from labwatch.stored_journal import decode_line, read_events
 from labwatch.views.narrator import LogLayout, Narrator
+lazy from labrun.run.tools import narrator_of
 
 SCRIPTS = (
     "model.js",
@@ -83,8 +84,6 @@ def page(lines: Iterable[str], recording: Recording | None = None, narrator: typ
     first, *others = [line for line in map(decode_line, lines) if line is not None] or [None]
     head = read_head(first)
     if narrator is None:
-        from labrun.run.tools import narrator_of  # labwatch knows no protocol, and this caller has only a file
-
         narrator = narrator_of(head.protocol)
     return _page(head, read_events(others, head.unsent), recording, narrator)
 

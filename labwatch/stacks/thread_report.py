@@ -75,7 +75,8 @@ def describe_hang(ident: int, threads: Iterable[ThreadFacts]) -> str:
         chain.append(describe_thread(thread))
         lock = thread.awaits
         # In a snapshot, a lock may just be passing from one thread to the next. Only in a hang is it lost.
-        if lock and lock.holder_place is None and lock.is_acquired_by_hand and not lock.is_signal:
+        may_lack_release = lock and lock.is_acquired_by_hand and not lock.is_signal
+        if lock and may_lack_release and lock.holder_place is None:
             chain[-1] += ": is it released after each acquire()?"
         thread = unseen.pop(lock.holder or 0, None) if lock and lock.holder_place else None
     return "\n".join(chain)

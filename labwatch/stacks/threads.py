@@ -205,7 +205,9 @@ class Stacks:
             at, path, lock = found
             is_reentrant = "RLock" in type(lock).__name__
             awaited = self._awaited(thread)
-            if is_reentrant or awaited is None or awaited.holder != thread.ident or awaited.is_signal:
+            if awaited is None or awaited.holder != thread.ident:  # it waits for no lock of its own
+                continue
+            if is_reentrant or awaited.is_signal:  # it may take the lock again, or another thread releases it
                 continue
             if awaited.holder_place is None:  # only virtual time knows this holder, as when a loop skips a release
                 # The thread may also have just got the lock.

@@ -60,8 +60,9 @@ class ObservedRaft:
 
 def checked_state(state: Any, server: int) -> tuple[int, bool]:
     """Return an answer of GetState. Raises LabFailure if it has the wrong types."""
-    if isinstance(state, tuple) and len(state) == 2 and type(state[0]) is int and isinstance(state[1], bool):
-        return state
+    is_pair = isinstance(state, tuple) and len(state) == 2
+    if is_pair and type(state[0]) is int and isinstance(state[1], bool):
+        return state[0], state[1]
     raise LabFailure(
         "GetState must return (currentTerm, isLeader), an int and a bool",
         f"server {server}: {state!r}",

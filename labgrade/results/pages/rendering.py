@@ -3,8 +3,10 @@
 import functools
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING
 from urllib.parse import quote
+
+lazy from jinja2 import Environment, FileSystemLoader, StrictUndefined  # the autograder does without it
+lazy from markupsafe import Markup, escape
 
 from labgrade.results.agenda import MessageToStudent
 from labgrade.results.grades import TestGrade, could_not_be_graded, hunt_summary
@@ -12,9 +14,6 @@ from labgrade.results.texts import first_failure
 from labrpc.harness.wording import counted
 from labwatch import picture
 from labwatch.wording import shown_seeds
-
-if TYPE_CHECKING:
-    from jinja2 import Environment
 
 FOLDER = Path(__file__).parent
 STATES = {"good": "passed", "part": "in part", "bad": "failed"}  # of a test: the class in style.css, and the words
@@ -27,9 +26,6 @@ def render(template: str, **values: object) -> bytes:
 
 @functools.cache
 def load_templates() -> Environment:
-    from jinja2 import Environment, FileSystemLoader, StrictUndefined  # not above: the autograder does without it
-    from markupsafe import Markup, escape
-
     def keep_options_whole(text: str) -> Markup:
         """Escape a text, and mark its options. A browser would otherwise break a line between "--" and "sim"."""
         return Markup(re.sub(r"(?<!\S)-[\w-]+", r'<span class="option">\g<0></span>', str(escape(text))))

@@ -1,24 +1,29 @@
 """The tools of lab 2, which know Raft."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labrun.run.tools import Diagnostics, Tools
 from labrun.run.watchers.rule_check import HarmRules, RuleSet
-
-if TYPE_CHECKING:
-    from labrun.hunt.plan import Plan
-    from labrun.run.isolated.judge.judge import Judge
-    from labwatch.state.recorder import BeforeMake
-    from labwatch.views.narrator import Narrator
+lazy from labrun.hunt.plan import Plan
+lazy from labrun.labs.raft.apply_channel import follow_channel
+lazy from labrun.labs.raft.diagnoses import DETECTORS, INSPECTIONS
+lazy from labrun.labs.raft.diagnoses.harm_history import harm_history
+lazy from labrun.labs.raft.diagnoses.raft_model import RaftModel
+lazy from labrun.labs.raft.hunt.parts import PLANS
+lazy from labrun.labs.raft.isolated.judge import RaftJudge
+lazy from labrun.labs.raft.narrator import RaftNarrator
+lazy from labrun.labs.raft.recorded_roles import recorded_roles
+lazy from labrun.labs.raft.rules import RULES, Monitor
+lazy from labrun.labs.raft.rules.rival_leaders import RivalLeaders
+lazy from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
+lazy from labrun.run.isolated.judge.judge import Judge
+lazy from labwatch.state.recorder import BeforeMake
+lazy from labwatch.views.narrator import Narrator
 
 
 class RaftTools(Tools):
     def rules(self) -> RuleSet:
-        from labrun.labs.raft.rules import RULES, Monitor
-        from labrun.labs.raft.rules.rival_leaders import RivalLeaders
-        from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
-
         unscored = frozenset(kind for kind, rule in RULES.items() if not rule.can_cost_points)
         joint = frozenset(kind for kind, rule in RULES.items() if rule.is_joint)
         timed = frozenset(kind for kind, rule in RULES.items() if rule.is_about_time or "timer" in rule.variables)
@@ -28,33 +33,19 @@ class RaftTools(Tools):
         )
 
     def diagnostics(self) -> Diagnostics[Any]:
-        from labrun.labs.raft.diagnoses import DETECTORS, INSPECTIONS
-        from labrun.labs.raft.diagnoses.harm_history import harm_history
-        from labrun.labs.raft.diagnoses.raft_model import RaftModel
-
         return Diagnostics[RaftModel](RaftModel, DETECTORS, INSPECTIONS, harm_history=harm_history)
 
     def before_make(self, role: str) -> BeforeMake | None:
-        from labrun.labs.raft.apply_channel import follow_channel
-
         return follow_channel if role == "raft" else None
 
     def narrator(self) -> type[Narrator[Any]]:
-        from labrun.labs.raft.narrator import RaftNarrator
-
         return RaftNarrator
 
     def for_picture(self, trial: Any) -> dict[str, Any]:
-        from labrun.labs.raft.recorded_roles import recorded_roles
-
         return {"roles": recorded_roles([trial])}
 
     def hunts(self) -> Mapping[str, Plan]:
-        from labrun.labs.raft.hunt.parts import PLANS
-
         return PLANS
 
     def judge(self) -> type[Judge]:
-        from labrun.labs.raft.isolated.judge import RaftJudge
-
         return RaftJudge

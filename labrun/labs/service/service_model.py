@@ -23,7 +23,7 @@ import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import labgob
 from labrpc import Request
@@ -41,10 +41,8 @@ from labwatch.stacks.source_files import name_of
 from labwatch.state.recording import Change, Part
 from labwatch.state.values import Key
 from labwatch.trial_model import Call
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
-    from labrun.labs.service.harness.trial import ServiceTrial
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.trial import ServiceTrial
 
 CLOCK_SKEW = 0.001  # s by which the journal's clock may be behind the history's
 MIN_SIMILARITY = 0.5  # the share of a request's fields that its command must have

@@ -1,12 +1,13 @@
 """The tools that all services share. The rules and the narrator are those of lab 2."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labrun.labs.raft.tools import RaftTools
-
-if TYPE_CHECKING:
-    from labrun.run.isolated.judge.judge import Judge
-    from labwatch import Journal
+lazy from labrun.labs.service.diagnoses.stages import hanging_operation
+lazy from labrun.labs.service.isolated.judge import ServiceJudge
+lazy from labrun.run.isolated.judge.judge import Judge
+lazy from labwatch import Journal
+lazy from labwatch.journal import Connect, Crash, Partition, Start
 
 
 class ServiceTools(RaftTools):
@@ -14,9 +15,6 @@ class ServiceTools(RaftTools):
 
     def stuck_at_time_limit(self, trial: Any, journal: Journal) -> float | None:
         """While a server is down or cut off, an operation has no limit of its own. It may wait for the last fault."""
-        from labrun.labs.service.diagnoses.stages import hanging_operation
-        from labwatch.journal import Connect, Crash, Partition, Start
-
         operation = hanging_operation(trial)
         if operation is None:
             return None
@@ -24,6 +22,4 @@ class ServiceTools(RaftTools):
         return max([float(operation.called), *faults])
 
     def judge(self) -> type[Judge]:
-        from labrun.labs.service.isolated.judge import ServiceJudge
-
         return ServiceJudge

@@ -8,14 +8,12 @@ A configuration that is in none of these has no gids.
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import labgob
 from labwatch import journal as j
 from shardkv.api import NShards
-
-if TYPE_CHECKING:
-    from shardctrler._harness.client import ControllerOperation
+lazy from shardctrler._harness.client import ControllerOperation
 
 MAX_DEPTH = 3  # of a configuration within a reply
 

@@ -19,15 +19,13 @@ from collections import Counter
 from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, field
 from types import FrameType
-from typing import TYPE_CHECKING, NamedTuple, Self
+from typing import NamedTuple, Self
 
 from labrun.run.watchers.waiting import waits
 from labsim.scheduler.spin_watchdog import in_debugger
 from labwatch.stacks.frames import copy_frames
 from labwatch.stacks.source_files import read_source
-
-if TYPE_CHECKING:
-    from labwatch.source import Source
+lazy from labwatch.source import Source
 
 INTERVAL = 0.05  # s of a pause between two samples
 PERIOD = 6  # pauses between two readings of the threads' CPU times

@@ -10,8 +10,9 @@ from labrun.installation.lab_files import has_references
 from labrun.installation.labs import DEFAULT_LAB, LABS, PIECES
 from labrun.installation.own_lab import FILE_NAME, OPTION
 from labrun.session.command_line.options import get_option, words_of
-from labrun.solution.locate import Solution, find
-from labrun.solution.solutions import Solutions
+lazy from labrun.solution.in_folder import Folder, TooMuchSource
+lazy from labrun.solution.locate import Solution, find
+lazy from labrun.solution.solutions import Solutions
 
 SOLUTION_OPTIONS = (*(piece.option for piece in PIECES), OPTION)
 
@@ -80,7 +81,6 @@ def _contains(folder: Path, piece: Piece) -> bool:
     """Whether the folder of another piece's solution has a solution of this piece, too."""
     if piece.is_one_file:
         return any((folder / name).is_file() for name in piece.usual_files)
-    from labrun.solution.in_folder import Folder, TooMuchSource  # not in other projects, which import this module
 
     files = Folder.on_disk(folder)
     try:

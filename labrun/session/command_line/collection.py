@@ -19,7 +19,8 @@ from labrun.session.command_line.options import get_option
 from labrun.session.command_line.settings import FIXTURE, LAB_TEST, is_saved_scenario
 from labrun.solution import package_names
 from labrun.solution.lab_of_tests import replaces_lab, uses_harness_of
-from labrun.solution.needed_files import imports_package
+lazy from labrun.installation.code_origin import lies_in
+lazy from labrun.solution.needed_files import imports_package
 
 HUNTS = HOME / "labrun/session/hunts/hunt_items.py"  # the file in which pytest collects the items of hunts
 _NEGATED = re.compile(r"\bnot \w+")  # in the value of -k or -m
@@ -293,8 +294,6 @@ def _lab_files(paths: Sequence[str]) -> Iterator[Path]:
 
 def _files_below(folder: Path, pattern: str) -> Iterator[Path]:
     """Yield the files that match a pattern, without those of an environment in the folder."""
-    from labrun.installation.code_origin import lies_in  # not for the usual runs of other projects
-
     top = os.path.abspath(folder)
     return (file for file in Path(top).rglob(pattern) if lies_in(str(file), [top]))
 

@@ -11,9 +11,11 @@ import pytest
 from labrun.installation.description import Lab
 from labrun.installation.lab_files import HOME, MANIFEST
 from labrun.installation.labs import LABS, with_parts
-from labrun.installation.version import digest_of_text
 from labrun.record import PaperRules
-from labrun.report.scoring import DEFAULT_PAPER, Policy
+lazy from labrun.installation.version import digest_of_text
+lazy from labrun.report.scoring import DEFAULT_PAPER, Policy
+lazy from labrun.solution.in_folder import Folder, TooMuchSource
+lazy from labrun.solution.parsed_file import ParsedFile
 
 
 def handout_folder(config: pytest.Config) -> Path | None:
@@ -30,8 +32,6 @@ def later_labs() -> list[Lab]:
 @functools.cache
 def is_begun(lab: Lab) -> bool:
     """Whether the student has changed the code of a later lab's skeleton in this handout."""
-    from labrun.solution.in_folder import Folder, TooMuchSource  # not in other projects, which import this module
-
     main = HOME / lab.subject.main_file
     try:
         return not Folder.on_disk(main.parent).is_unchanged(lab.subject, main.name)
@@ -77,8 +77,6 @@ def refuse_changed_api() -> None:
 
 
 def _code_digest(file: Path) -> str:
-    from labrun.solution.parsed_file import ParsedFile  # not in other projects, which import this module
-
     return ParsedFile.of(file.read_bytes()).code_digest
 
 

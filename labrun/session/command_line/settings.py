@@ -18,7 +18,6 @@ import pytest
 from labrun.hunt.amount import Amount
 from labrun.installation.description import Lab
 from labrun.installation.lab_files import PICTURES, SCENARIOS, has_references
-from labrun.installation.version import RELEASE
 from labrun.record import Mode, PaperRules
 from labrun.session.command_line import shell
 from labrun.session.command_line.chosen_solutions import SOLUTION_OPTIONS, ChosenSolutions, main_lab, own_lab
@@ -34,9 +33,10 @@ from labrun.session.command_line.options import (
 )
 from labrun.session.command_line.pytest_settings import ALREADY_IMPORTED, given_settings, setting_words
 from labrun.session.command_line.seeds import Seeds, read_seeds
-from labrun.solution import locate
-from labrun.solution.locate import Solution
 from labrun.trial_id import TrialId
+lazy from labrun.installation.version import RELEASE
+lazy from labrun.solution import locate
+lazy from labrun.solution.locate import Solution
 
 if TYPE_CHECKING:
     from labsim.scheduler.core import Schedule

@@ -1,16 +1,14 @@
 """Run the trials of pytest's items. `lab_test_runner` has the stages in the life of a trial."""
 
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Mapping, Sequence
+from typing import Protocol
 
 import pytest
 
-if TYPE_CHECKING:
-    from collections.abc import Mapping, Sequence
-
-    from labrun.hunt.scenario import Tried
-    from labrun.record import Record
-    from labrun.session.items.item_runner import ItemRunner
-    from labrun.session.result_store import SavedScenario
+lazy from labrun.hunt.scenario import Tried
+lazy from labrun.record import Record
+lazy from labrun.session.items.item_runner import ItemRunner
+lazy from labrun.session.result_store import SavedScenario
 
 RUNNER: pytest.StashKey[ItemRunner] = pytest.StashKey()
 """The key under which the pytest item of a lab test keeps its runner."""

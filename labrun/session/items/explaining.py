@@ -33,6 +33,7 @@ from labrun.stored_finding import StoredFinding
 from labwatch.findings.finding import no_cause
 from labwatch.stacks.thread_report import describe_deadlock
 from labwatch.wording import shown
+lazy from labrun.explain.inspection import inspect_trial
 
 __tracebackhide__ = True
 
@@ -53,8 +54,6 @@ class Explained:
 
     def inspect(self, result: TrialResult) -> None:
         """Run the lab's inspections on a recorded trial, and keep their results."""
-        from labrun.explain.inspection import inspect_trial  # not above: passing trials do without the detectors
-
         self.findings, unchecked = inspect_trial(result)
         self.uninspected = tuple(dict.fromkeys([*self.uninspected, *unchecked]))  # a hunt inspects several trials
         if result.seen.wake_ups and not self.polling:

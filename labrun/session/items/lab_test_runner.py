@@ -41,6 +41,7 @@ from labrun.session.items.lab_item import LabItem
 from labrun.session.items.unexplained import plain_failure
 from labrun.stored_finding import LEAK, printed_warning, warning_of
 from labwatch.wording import shown
+lazy from labwatch.detectors.encoding import line_of_complaint
 
 __tracebackhide__ = True
 
@@ -201,7 +202,6 @@ class LabTestRunner(ItemRunner):
             return (shown(f"{os.path.basename(warning.filename)}:{warning.lineno}"),)
         if category != "LabgobWarning":
             return ()
-        from labwatch.detectors.encoding import line_of_complaint  # not above: most trials need no detector
 
         source = self.result.source
         (complaint,) = complaints_of_labgob([warning], source)

@@ -8,17 +8,16 @@ import pytest
 
 from labrun.record import Cause, Record, message_of
 from labrun.report.sections import REPEAT_WITH
-from labrun.session.command_line.repeat_command import repeat_command
 from labrun.session.command_line.settings import get_settings
 from labrun.trial_id import TrialId
+lazy from labrun.session.command_line.repeat_command import repeat_command
+lazy from labwatch.wording import shown
 
 PROCESS_ENDED = "the process ended while the test ran"
 
 
 def follow_outcome(report: pytest.TestReport) -> None:
     """Correct the record of a finished report. An expected failure has no record, like a skipped test."""
-    from labwatch.wording import shown  # not above: every project loads this module
-
     record: Record = report.lab
     if report.skipped:
         del report.lab

@@ -12,8 +12,9 @@ from labrun.session.command_line.settings import get_settings
 from labrun.session.items import WORKER
 from labrun.session.items.shared_folder import agree_on
 from labrun.session.result_store import digest
-from labrun.solution import pinned_files
-from labrun.solution.locate import Solution, SolutionError
+lazy from labrun.solution import pinned_files
+lazy from labrun.solution.locate import Solution, SolutionError
+lazy from labwatch.wording import listed
 
 
 def pin_solutions(config: pytest.Config, labs: Iterable[Lab]) -> None:
@@ -43,7 +44,6 @@ def _pin(config: pytest.Config, solution: Solution) -> None:
 def note_for_edits() -> str | None:
     """Return a line for the end of a run during which the user has changed a solution."""
     from labwatch.stacks.source_files import short_name  # not above: every project loads this module
-    from labwatch.wording import listed
 
     names = [short_name(str(file), pinned_files.PINNED) for file in pinned_files.changed()]
     if not names:

@@ -7,7 +7,7 @@ with the record and the terminal's details in it.
 from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -35,11 +35,11 @@ from labwatch.journal import Printed
 from labwatch.stacks.thread_report import list_blocked
 from labwatch.views.trial_log import shorten_log
 from labwatch.wording import shown
-
-if TYPE_CHECKING:  # the views are imported where they are needed, because passing trials do without them
-    from labwatch.views.narrator import Narrator
-    from labwatch.views.text_timeline import AlarmRow
-    from labwatch.views.watched_fields import Watch
+lazy from labrun.explain.sanitizing import sanitize_facts
+lazy from labwatch.picture import page_of_trial, write
+lazy from labwatch.views.narrator import Narrator
+lazy from labwatch.views.text_timeline import AlarmRow, columns, painted
+lazy from labwatch.views.watched_fields import Watch
 
 COLUMNS = "what happened"  # the title of the section that --columns adds
 WATCHED = "watched fields"  # the title of the section that --watch adds
@@ -174,9 +174,6 @@ class TrialReport:
             self._write_picture(journal)
 
     def _write_picture(self, journal: Journal) -> None:
-        from labrun.explain.sanitizing import sanitize_facts
-        from labwatch.picture import page_of_trial, write
-
         def as_in_report(number: str) -> str:
             return sanitize_facts([number], journal)[0]
 
@@ -191,8 +188,6 @@ class TrialReport:
 
     def _write_journal(self, journal: Journal, folder: Path) -> str:
         """Write the journal as JSON, and as text with columns. Return the name of the first file."""
-        from labwatch.views.text_timeline import columns
-
         record = self._record
         name = f"logs/{record.file_name}.jsonl"
         path = folder / name
@@ -276,8 +271,6 @@ class TrialReport:
     @property
     def _marks(self) -> list[AlarmRow]:
         """The broken rules and data races, for the columns."""
-        from labwatch.views.text_timeline import AlarmRow
-
         return [
             *(AlarmRow(broken["t"], "PAPER", broken["message"]) for broken in self._common_header["broken"]),
             *(AlarmRow(race["t"], "RACE", race["summary"]) for race in self._common_header["races"]),
@@ -362,7 +355,6 @@ class TrialReport:
     def _watch(self) -> Watch | None:
         if not (self._settings.watch and self._recording):
             return None
-        from labwatch.views.watched_fields import Watch
 
         return Watch(self._recording, self._settings.watch)
 
@@ -386,7 +378,6 @@ class TrialReport:
         """The last lines of the journal as text with one column for each server, for --columns."""
         if self._journal is None or not self._settings.columns:
             return ""
-        from labwatch.views.text_timeline import columns
 
         width = terminal_width(self._config)
         changes = self._watch.changes if self._watch else ()
@@ -409,8 +400,6 @@ def whole_message(error: BaseException, message: str = "") -> str:
 
 def colour_columns(sections: Sequence[Section]) -> list[Section]:
     """Add colours for a terminal to the section of --columns."""
-    from labwatch.views.text_timeline import painted
-
     return [
         (title, "\n".join(map(painted, text.split("\n"))) if title == COLUMNS else text) for title, text in sections
     ]

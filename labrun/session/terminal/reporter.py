@@ -10,21 +10,17 @@ import webbrowser
 from collections.abc import Callable, Generator, Iterable, Iterator
 from itertools import filterfalse
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
 from labrun import HOME
 from labrun.installation import pytest_internals
 from labrun.record import Kind, Record
-from labrun.report.code_rows import colour_code
-from labrun.report.mistakes import failures_by_mistake
 from labrun.report.sections import Screen, Section, explanation_of, fit_failure, is_explanation, with_next_step
 from labrun.report.sentences import count_rows, wrap, wrap_traceback
 from labrun.session.command_line.collection import explain_empty_selection, note_for_missing_lab_tests
-from labrun.session.command_line.current_course_names import note_for_empty_selection, note_for_other_part
 from labrun.session.command_line.output_encoding import escape_what_output_cannot_hold
-from labrun.session.command_line.repeat_command import note_about_check
 from labrun.session.command_line.settings import (
     Settings,
     existing_settings,
@@ -38,9 +34,7 @@ from labrun.session.items import WORKER
 from labrun.session.items.identities import Selection, open_channel
 from labrun.session.items.outcomes import add_substitute_record
 from labrun.session.items.shared_folder import InterruptedTrial, load_interrupted
-from labrun.session.items.stored_trials import StoredTrials
 from labrun.session.items.tested_version import note_for_edits, pin_solutions
-from labrun.session.items.unexplained import unexplained_reports
 from labrun.session.result_store import store_of
 from labrun.session.terminal.failure_text import FailureTexts, without_message
 from labrun.session.terminal.run_summary import (
@@ -52,10 +46,18 @@ from labrun.session.terminal.run_summary import (
 )
 from labrun.session.terminal.selected_trials import SelectedTrials, list_seeds
 from labrun.session.terminal.terminal_details import details_of
-
-if TYPE_CHECKING:
-    from labrun.report.files import Report
-    from labrun.session.hunts.checklist import Checklist, ChecklistLine
+lazy from labrun.report.code_rows import colour_code
+lazy from labrun.report.files import Report, ReportError
+lazy from labrun.report.mistakes import failures_by_mistake
+lazy from labrun.report.trials_table import repeat_lines, trials_table
+lazy from labrun.session.command_line.current_course_names import note_for_empty_selection, note_for_other_part
+lazy from labrun.session.command_line.repeat_command import note_about_check
+lazy from labrun.session.debugging.captured_output import without_shown_rows
+lazy from labrun.session.hunts.checklist import Checklist, ChecklistLine
+lazy from labrun.session.items.stored_trials import StoredTrials
+lazy from labrun.session.items.trial_report import colour_columns, wrap_sections
+lazy from labrun.session.items.unexplained import unexplained_reports
+lazy from labrun.session.terminal.run_notes import note_about_cores, notes_on_run
 
 ROWS_BELOW = 2  # of the first failure: pytest's last line, and the prompt
 ROWS_OF_STOP = 2  # in which pytest and xdist say that -x has ended the run
@@ -146,7 +148,6 @@ class Terminal:
         folder = report_folder(self.config)
         if folder is None or self.config.option.collectonly:
             return
-        from labrun.report.files import Report, ReportError
 
         s = get_settings(self.config)
         fields = {"solution": s.solution.what, "seed": s.seeds.first, "trials_asked": s.trials, "mode": s.mode}
@@ -202,8 +203,6 @@ class Terminal:
         hunts = [(nodeid, trial) for nodeid, trial in self._selected.selection.trials if trial.is_hunt]
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
         if hunts and reporter and WORKER not in self.config.stash:
-            from labrun.session.hunts.checklist import Checklist  # not above: it imports the whole lab
-
             self._checklist = Checklist(hunts)
             reporter.showfspath = False
             self._show_new_subjects(nodeid)
@@ -339,11 +338,6 @@ class Terminal:
 
     def _formatted(self, sections: list[Section]) -> list[Section]:
         """Wrap and colour the sections of a report, as far as the output allows it."""
-        from labrun.session.items.trial_report import (  # not above: it imports the whole lab
-            colour_columns,
-            wrap_sections,
-        )
-
         if self._is_terminal:
             sections = wrap_sections(sections, terminal_width(self.config))
         reporter = self.config.pluginmanager.getplugin("terminalreporter")
@@ -414,8 +408,6 @@ class Terminal:
             if s and s.columns and not s.watch:
                 self._write_note("lab: --columns shows only failed tests. For one that passes, use --picture")
         if s:
-            from labrun.session.terminal.run_notes import note_about_cores, notes_on_run  # not above: it imports labrpc
-
             self._write_note("\n".join(notes_on_run(self.config, self._selected.selection)))
             if self._is_terminal and exitstatus == pytest.ExitCode.OK:  # a failure has better advice
                 self._write_note(note_about_cores(self.config, self.records))
@@ -530,8 +522,6 @@ class Terminal:
         A terminal has shown each message when its test failed. The second time is in the failure's report, or for the
         `first` failure on the last screen.
         """
-        from labrun.session.debugging.captured_output import without_shown_rows  # not above: it imports labwatch
-
         width = terminal_width(self.config)
         for report in shown:
             if hasattr(report, "lab"):
@@ -548,7 +538,6 @@ class Terminal:
     def _show_table(self, reporter: pytest.TerminalReporter, s: Settings) -> None:
         """Print the table of trials, the trials that have not run, and all failures."""
         from labrpc.harness.wording import counted  # not above: every project loads this module
-        from labrun.report.trials_table import repeat_lines, trials_table
 
         seeds = {record.seed for record in self.records}
         reporter.write_sep("=", f"lab: {counted(len(seeds), 'trial')}, {list_seeds(seeds)}")

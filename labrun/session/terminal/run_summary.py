@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from labrun.record import Record
-from labrun.report.mistakes import Occurrence, by_mistake
 from labrun.report.sections import fit_failure, rows_of
+lazy from labrun.report.mistakes import Occurrence, by_mistake
 
 MAX_LINES = 8  # about rules that were not checked
 MAX_CODE = 14  # rows for the code of one finding

@@ -6,6 +6,7 @@ from labrun.record import Record
 from labrun.session.command_line.seeds import Seeds
 from labrun.session.items.identities import Selection
 from labrun.trial_id import TrialId, TrialKey
+lazy from labwatch.wording import shown_seeds
 
 
 class SelectedTrials:
@@ -71,8 +72,6 @@ class SelectedTrials:
 
 def list_seeds(seeds: Iterable[int]) -> str:
     """Such as "seed 5", "seeds 5, 7" or "seeds 5 to 90"."""
-    from labwatch.wording import shown_seeds  # not above: every project loads this module
-
     in_order = sorted(set(seeds))
     is_range = len(in_order) > 1 and in_order[-1] - in_order[0] == len(in_order) - 1
     return f"seeds {in_order[0]} to {in_order[-1]}" if is_range else shown_seeds(in_order)

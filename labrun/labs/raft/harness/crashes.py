@@ -84,7 +84,8 @@ class Crashes:
         def on_save(server: int, growth: int) -> None:
             group, i = self._place_of(server)
             instance = group._instances[i]
-            if instance and (growth < 0 or not shrinking) and event.count(server):
+            is_wanted_save = growth < 0 or not shrinking
+            if instance and is_wanted_save and event.count(server):
                 stop_in_save(self._cluster, instance, event.wake_waiter)
 
         with self._watching_saves(servers, on_save):

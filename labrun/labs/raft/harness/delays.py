@@ -328,7 +328,12 @@ class Delays:
             self._end_holds(None, "", arrive=False)
 
     def _add(self, hold: _Hold) -> None:
-        verb = "drop" if hold.drops else "delay" if hold.seconds else "hold"
+        if hold.drops:
+            verb = "drop"
+        elif hold.seconds:
+            verb = "delay"
+        else:
+            verb = "hold"
         words = [verb, hold.method, "replies" if hold.is_reply else "requests"]
         if hold.containing:
             words.append(f"about {hold.containing!r}")

@@ -206,7 +206,8 @@ class SnapshotArrival:
         """Also collect the snapshot, unless the leader still waits for the earlier request."""
         self._start_up_to(SNAPSHOT)
         self._scenario.wait_until_applied([self.leader], SNAPSHOT)
-        if self._snapshot is None and (self.can_overtake or self._earlier is None):
+        leader_waits = self._earlier is not None and not self.can_overtake
+        if self._snapshot is None and not leader_waits:
             self._snapshot = self._collect_snapshot(SNAPSHOT)
 
     def _start_up_to(self, index: int) -> None:

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.requirements import MAJORITY_ELECTS, ONE_VOTE, REFUSES_OLD_TERMS, STEPS_DOWN, TERM_RISES
+lazy from labrun.labs.raft.harness.config import Config
 
 ELECTIONS = Subject("2A", "elections")
 TERMS = Subject("2A", "terms")

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.raft.harness.config import Config
+lazy from labrun.labs.raft.harness.config import Config
 
 WITHOUT_ENTRIES = Subject("2A", "long outages")
 WITH_ENTRIES = Subject("2B", "long outages")

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.requirements import ONE_VOTE, OWN_TERM_COMMITS, RESTORES, SAVES_ENTRIES, SAVES_VOTES, TERM_RISES
+lazy from labrun.labs.raft.harness.config import Config
 
 SAVED_LOG = Subject("2C", "saving the log")
 SAVED_VOTES = Subject("2C", "saving terms and votes")

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.requirements import (
     APPLIES_ONCE,
     CHECKS_THE_LOG,
@@ -14,6 +13,7 @@ from labrun.labs.raft.requirements import (
     REFUSES_OLD_TERMS,
     UP_TO_DATE_LOG,
 )
+lazy from labrun.labs.raft.harness.config import Config
 
 REPLICATION = Subject("2B", "replication")
 REPAIRS = Subject("2B", "repairing logs")

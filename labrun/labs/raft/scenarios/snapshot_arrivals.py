@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterator, Sequence
 
 from labrun.hunt.scenario import Arguments
 from labrun.hunt.written import Learned, Subject
-from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.harness.snapshot_arrival import SNAPSHOT
+lazy from labrun.labs.raft.harness.config import Config
 
 SUBJECT = Subject("2D", "arrivals of a snapshot")
 

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.requirements import (
     APPLIES_ONCE,
     CHECKS_THE_LOG,
@@ -12,6 +11,7 @@ from labrun.labs.raft.requirements import (
     SNAPSHOT_HAS_ITS_TERM,
     UP_TO_DATE_LOG,
 )
+lazy from labrun.labs.raft.harness.config import Config
 
 DISCARDING = Subject("2D", "discarding entries")
 INSTALLING = Subject("2D", "installing snapshots")

@@ -3,8 +3,8 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import EACH_HELD_LINE, Subject
-from labrun.labs.raft.harness.config import Config
 from labrun.labs.raft.requirements import ONLY_LEADERS_CREATE
+lazy from labrun.labs.raft.harness.config import Config
 
 OF_LEADERS = Subject("2B", "stalled leaders")
 OF_FOLLOWERS = Subject("2D", "stalled followers")

@@ -4,16 +4,13 @@ import ast
 import math
 from collections.abc import Iterable
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from labrun.labs.service.service_model import CLOCK_SKEW, ServiceIndex
 from labwatch.findings.fact import Fact
 from labwatch.source import Line
 from labwatch.state.recording import Branch, Origin, Owner
 from labwatch.trial_model import Call
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 JUST_AFTER_START = 0.0002  # s in which a handler looks at the result of Start
 

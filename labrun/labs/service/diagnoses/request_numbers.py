@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labrun.labs.service.diagnoses.handling import lines_of, way_to_call
 from labrun.labs.service.service_model import AnyOperation, ServiceIndex, fields_of
@@ -10,9 +10,7 @@ from labwatch.findings.fact import Fact
 from labwatch.findings.finding import Finding
 from labwatch.state.recording import Change
 from labwatch.wording import describe_fields
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 LOOKS_REPEATED = "looks repeated"
 MIN_ID_LENGTH = 6  # characters. A shorter value may be the number of a request, and occur anywhere

@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labrpc.harness.wording import counted, named_servers
 from labrun.labs.raft.diagnoses import stages as raft
@@ -25,9 +25,7 @@ from labwatch.source import Line
 from labwatch.source.code_patterns import misread_timeout
 from labwatch.source.lines import distinct
 from labwatch.wording import describe_fields, time_of
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 LONG = 3.0  # s that an operation does not need while all servers are connected
 NOT_LEADER = re.compile(r"(wrong|not).?leader", re.IGNORECASE)

@@ -6,7 +6,7 @@ They need only the Calls and the log. The recording adds the lines.
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from labrun.labs.service.diagnoses.copies import effects_of, losses_in
 from labrun.labs.service.diagnoses.execution import Execution
@@ -22,9 +22,7 @@ from labwatch.findings.finding import SYMPTOM, Finding, detects
 from labwatch.source import Line
 from labwatch.state.values import Key
 from labwatch.wording import describe_fields
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 MAX_COMPARED = 100  # the last confirmations, among which the usual one is found
 

@@ -4,7 +4,6 @@ import itertools
 import math
 from collections.abc import Iterator
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from labrun.labs.service.diagnoses.copies import effects_of, is_ambiguous, losses_in
 from labrun.labs.service.diagnoses.execution import Execution, shows_stores
@@ -16,9 +15,7 @@ from labrun.labs.service.diagnoses.wrong_result import WrongResult
 from labrun.labs.service.service_model import AnyOperation, ServiceIndex
 from labwatch.findings.finding import SYMPTOM, Finding, detects, diagnosis
 from labwatch.wording import time_of
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
 
 
 @detects("lost in a snapshot", SYMPTOM)

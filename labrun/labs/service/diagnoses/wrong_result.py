@@ -7,17 +7,15 @@ at the thread that executes the log, and `trail` follows a value that was execut
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from kvraft._harness.contradictions import Contradiction, first_contradiction
 from kvraft._harness.operation import Operation
 from labrun.labs.service.diagnoses.execution import Execution, footprint_of, shows_stores
 from labrun.labs.service.service_model import AnyOperation, ServiceIndex
 from labwatch.findings.examined_model import Scene
-
-if TYPE_CHECKING:
-    from labrun.labs.service.harness.clerk_calls import ClerkCall
-    from labrun.labs.service.harness.trial import ServiceTrial
+lazy from labrun.labs.service.harness.clerk_calls import ClerkCall
+lazy from labrun.labs.service.harness.trial import ServiceTrial
 
 Harm = Literal["lost", "repeated", "late", "other"]
 """How the write went wrong: the service lost it, executed it twice, or executed it after a later write.

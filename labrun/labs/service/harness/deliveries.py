@@ -20,7 +20,8 @@ class Deliveries:
         if message.SnapshotValid:
             self._installing.add(instance)
         index = message.SnapshotIndex if message.SnapshotValid else message.CommandIndex
-        if (message.SnapshotValid or message.CommandValid) and isinstance(index, int):
+        is_valid = message.SnapshotValid or message.CommandValid
+        if is_valid and isinstance(index, int):
             self._delivered[instance] = max(index, self._delivered.get(instance, 0))
             if not message.SnapshotValid:
                 self._commands[instance] = index

@@ -89,7 +89,8 @@ class Echo:
         answer = end.carry_for(get, request, echo_of=operation)
         reply = _fields_of(answer)
         value = reply.pop(field, "")  # an empty string is not sent
-        is_accepted = reply == other_fields or (not value and (request.method, reply) in self._for_missing_keys)
+        means_missing_key = not value and (request.method, reply) in self._for_missing_keys
+        is_accepted = reply == other_fields or means_missing_key
         if answer is not None and isinstance(value, str) and is_accepted:
             get.value, get.returned = value, self._cfg.seconds()
             self._cfg.history.append(get)

@@ -310,9 +310,9 @@ def _method_behind(alias: Any) -> str:
         return ""
     for name in API:
         method = getattr(alias.__self__, name, None)
-        if inspect.ismethod(method) and (
-            alias == method or _forwards(alias, name) or _forwards(method, alias.__name__)
-        ):
+        if not inspect.ismethod(method):
+            continue
+        if alias == method or _forwards(alias, name) or _forwards(method, alias.__name__):
             return name
     return ""
 
@@ -333,7 +333,9 @@ def _forwards(method: types.MethodType, name: str) -> bool:
     except Exception:
         return False
     needs_no_result = {name, method.__name__} & {"Snapshot", "Kill"}
-    return calls == [arguments] and (returned is result or (returned is None and bool(needs_no_result)))
+    drops_needless_result = returned is None and bool(needs_no_result)
+    returns_enough = returned is result or drops_needless_result
+    return calls == [arguments] and returns_enough
 
 
 def _only_adds_fields(message: ApplyMsg) -> bool:

@@ -7,7 +7,7 @@ Parts 4A and 4B run the same functions, so these use only the methods that all s
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.kv.harness.config import Config
+lazy from labrun.labs.kv.harness.config import Config
 
 OPERATIONS = Subject("3A", "operations")
 REPETITIONS = Subject("3A", "repeated requests")

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.kv.harness.config import Config
+lazy from labrun.labs.kv.harness.config import Config
 
 TRIMMING = Subject("3B", "trimming the log")
 RESTORING = Subject("3B", "restoring snapshots")

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 
 from labrun.hunt.written import Learned, Subject
-from labrun.labs.kv.harness.config import Config
+lazy from labrun.labs.kv.harness.config import Config
 
 WITHOUT_SNAPSHOTS = Subject("3A", "stalled threads")
 WITH_SNAPSHOTS = Subject("3B", "stalled threads")

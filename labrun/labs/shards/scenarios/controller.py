@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.shards.controller_harness.config import Config
+lazy from labrun.labs.shards.controller_harness.config import Config
 
 CONFIGURATIONS = Subject("4A", "configurations")
 

@@ -6,7 +6,7 @@ Each one works whether the old owner sends a shard or the new one fetches it, an
 from collections.abc import Callable
 
 from labrun.hunt.written import Subject
-from labrun.labs.shards.harness.config import Config
+lazy from labrun.labs.shards.harness.config import Config
 
 MOVES = Subject("4B", "moving shards")
 CONFIGURATIONS = Subject("4B", "order of configurations")

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from labrun.hunt.scenario import Arguments
 from labrun.hunt.written import Learned, Subject
-from labrun.labs.shards.harness.config import Config
 from labrun.labs.shards.harness.moving_shard import FILLING_SHARDS, REPLY_TO
+lazy from labrun.labs.shards.harness.config import Config
 
 SUBJECT = Subject("4B", "messages of a transfer")
 

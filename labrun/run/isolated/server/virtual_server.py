@@ -56,6 +56,7 @@ from labsim.scheduler.thread_dump import thread_states
 from labwatch.stacks.source_files import read_source
 from labwatch.stacks.threads import Stacks
 from labwatch.wording import shown
+lazy from labrun.run.watchers.locked_calls import LockedCalls
 
 __tracebackhide__ = True
 
@@ -381,8 +382,6 @@ def _order_of_threads(detector: Any) -> Callable[[Any], None]:
 
 def _find_locked_call(me: int, send: Callable[[Any], None]) -> Callable[[Any], None]:
     """Return a function to call with each request of the solution. It reports the first one with a lock held."""
-    from labrun.run.watchers.locked_calls import LockedCalls  # only some trials need it
-
     calls = LockedCalls()
     numbers = itertools.count(1)
 
