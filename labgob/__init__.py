@@ -15,9 +15,11 @@ bytes. The functions are those of the lab's own `labgob`:
 
 Two mistakes break a Raft quietly, in Go and here. Each causes a `LabgobWarning` and increments `errorCount`:
 
-- A field is never sent, because its name begins with `_` or because the class does not declare it.
+- A field is never sent, because its name begins with `_` or because the class does not declare it. Go calls
+  this a lower-case field; packing.py warns of it.
 - A value is decoded into an instance that already holds data, such as a reply object that is used for two calls. The
   old data remains in each field that was not sent, and as in gob, a field with its zero value is not sent.
+  unpacking.py warns of this.
 
 The section "Encoding" of docs/api.md lists the types that can be sent, and says how each arrives.
 """

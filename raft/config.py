@@ -77,7 +77,10 @@ class ServiceState:
 
 
 class RaftGroup(shared.Group):
-    """Servers that are Rafts or, in later labs, contain one. `rafts[i]` is None while server i is down."""
+    """Servers that are Rafts or, in later labs, contain one.
+
+    `rafts[i]` is server i's Raft, inside an ObservedRaft that checks its answers, or None while the server is down.
+    """
 
     def _prepare(self) -> None:
         self.rafts: list[Raft | None] = self._proxies
@@ -112,7 +115,7 @@ class RaftGroup(shared.Group):
 class Config(shared.Config, RaftGroup):
     """A cluster of Rafts. Its methods have the lab's names, and each can raise LabFailure."""
 
-    _long_delays = True
+    _long_delays = True  # a Call to a disconnected server takes up to 7 s to fail
 
     def __init__(self, trial: BaseTrial, n: int, unreliable: bool, snapshot: bool) -> None:
         self.maxIndex = 0  # the highest index that any server has applied
@@ -149,7 +152,7 @@ class Config(shared.Config, RaftGroup):
     def _call_make(
         self, instance: Instance, ends: list[labrpc.ClientEnd], me: int, persister: Persister, applyCh: ApplyCh
     ) -> tuple[Any, labrpc.Service]:
-        """Return a new Raft of the solution, and its RPC handlers."""
+        """Call the solution's `Make(ends, me, persister, applyCh)`. Return the Raft, and its RPC handlers."""
         made = self._trial.make_instance("Make", "raft", instance, ends, me, persister, applyCh)
         handlers = self._trial.host.service(made)
         check_methods(made)

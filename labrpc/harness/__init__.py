@@ -5,5 +5,6 @@ test. A solution saves its state with a `Persister` (persister.py).
 """
 
 from labrpc.harness.failures import LabFailure
+from labrpc.harness.persister import Persister
 
-__all__ = ["LabFailure"]
+__all__ = ["LabFailure", "Persister"]

@@ -134,7 +134,7 @@ class Cluster:
         return self._finished
 
     def cleanup(self) -> None:
-        """Kill all servers, and end the network. Failures are kept, not raised."""
+        """Kill all servers, and end the network. `__exit__` then raises any failure, and checks the time limit."""
         if self._finished:
             return
         self._finished = True
@@ -412,8 +412,9 @@ class Group:
         if instance:
             cluster._note(f"crash {number}", "crash", number)
             instance.is_killed = True
-            # Without self._mu: Kill may wait for a thread of the solution that waits for the harness.
-            if not self._trial.host.crash(instance.made):
+            has_ended_its_process = self._trial.host.crash(instance.made)  # only a host with one for each server
+            if not has_ended_its_process:
+                # Without self._mu: Kill may wait for a thread of the solution that waits for the harness.
                 cluster._await_kills([cluster._start_kill(instance, self._kill)])
             cluster.check()
         with self._mu:
@@ -481,7 +482,7 @@ class Group:
                 self._enable(j, i, True)
 
     def disconnect(self, i: int) -> None:
-        """Disconnect server i from all servers, and from the clients of `make_client`."""
+        """Disconnect server i from all servers, and from other groups and their clients."""
         self._cluster._note(f"disconnect {self.numbers[i]}", "disconnect", self.numbers[i])
         self._observer.connected(self.numbers[i], False)
         self._cut(i)
@@ -526,7 +527,10 @@ class Group:
 
 
 class Config(Cluster, Group):
-    """n connected servers and their network, like Go's `config`. Its constructor is Go's make_config."""
+    """n connected servers and their network, like Go's `config`.
+
+    Its constructor is Go's make_config: it makes the network, calls `start1` for each server, and connects them all.
+    """
 
     _long_delays = False  # whether a Call to an unreachable server can take seconds
 

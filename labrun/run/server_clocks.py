@@ -1,4 +1,4 @@
-"""A clock for each server, which a test in virtual time can set forward (labrpc.harness.trial.Clock).
+"""A clock for each server, which a test in virtual time can set forward (labrun.labs.service.harness.trial.Clock).
 
 A test cannot tell a student's Raft to begin an election. But if the clock of one server jumps forward, its election
 timeout ends at once, whether it polls the clock, counts ticks, or waits with a timeout. The paper's safety does not

@@ -7,10 +7,12 @@ GetState takes a lock, so the questions change the schedule. In virtual time onl
 """
 
 from types import ModuleType
-from typing import Any
+from typing import Any, cast
 
 from labrpc import Request
 from labrun.labs.raft.model.message_fields import Vocabulary
+lazy from labrpc.harness.config import Cluster
+lazy from raft.config import RaftGroup
 
 MAX_ANSWER_TIME = 0.1  # s for which requests wait for an answer. A Raft may hold its lock during a Call
 
@@ -18,7 +20,7 @@ MAX_ANSWER_TIME = 0.1  # s for which requests wait for an answer. A Raft may hol
 class RivalLeaders:
     """A HarmWatch (labrun.run.watchers.rule_check) for a cluster. `threading` is the module of its world."""
 
-    def __init__(self, cluster: Any, threading: ModuleType) -> None:
+    def __init__(self, cluster: Cluster, threading: ModuleType) -> None:
         self.harm = ""
         self._cluster = cluster
         self._threading = threading
@@ -41,11 +43,13 @@ class RivalLeaders:
         return method.args.read(request.args).term if method.kind in ("append", "install") else None
 
     def _see_leader(self, sender: int, term: int) -> None:
-        group = next(group for group in self._cluster._groups if sender in group._numbers)
-        senders = self._senders.setdefault((group._numbers, term), [])
+        groups = cast("list[RaftGroup]", self._cluster._groups)
+        group = next(group for group in groups if sender in group.numbers)
+        senders = self._senders.setdefault((group.numbers, term), [])
         if sender in senders:
             return
-        rivals = [*senders, sender] if senders and not self.harm else []
+        is_in_question = senders and not self.harm  # another server has sent as leader of this term
+        rivals = [*senders, sender] if is_in_question else []
         answers = {server: self._threading.Event() for server in rivals}
         if answers:  # before the sender's other threads can find it among the `senders`, and pass without waiting
             self._answers = list(answers.values())
@@ -54,11 +58,11 @@ class RivalLeaders:
             arguments = group, server, answered
             self._threading.Thread(target=self._ask, args=arguments, name="the lab's GetState", daemon=True).start()
 
-    def _ask(self, group: Any, server: int, answered: Any) -> None:
-        rf = group.rafts[group._numbers.index(server)]
+    def _ask(self, group: RaftGroup, server: int, answered: Any) -> None:
+        rf = group.rafts[group.numbers.index(server)]
         match rf and rf.GetState():
             case (int() as term, True):
-                claimants = self._claimants.setdefault((group._numbers, term), set())
+                claimants = self._claimants.setdefault((group.numbers, term), set())
                 claimants.add(server)
                 if len(claimants) == 2:
                     one, other = sorted(claimants)

@@ -4,7 +4,7 @@ import io
 
 import pytest
 
-from labrpc.harness.persister import Persister
+from labrpc.harness import Persister
 
 pytestmark = pytest.mark.quick
 

@@ -56,6 +56,7 @@ def test_broken_rule_gives_each_time_once(lab: Lab) -> None:
         assert len(times) == len(set(times)) > 0
 
 
+@pytest.mark.quick
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "", "--paper", "--isolate", "--race", "--sim --isolate", "--sim -n1"])
 def test_two_leaders_fail_a_trial_in_every_mode(lab: Lab, how: str) -> None:
