@@ -327,6 +327,12 @@ def test_wheel_gets_all_files_of_every_package() -> None:
         assert settings["package-data"][package] == ["**"]
 
 
+def test_each_release_is_built_in_a_folder_of_its_own() -> None:
+    settings = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())
+    release = settings["project"]["version"].rpartition(".")[0]
+    assert settings["tool"]["distutils"]["build"]["build-base"] == f"build/{release}"
+
+
 def test_handout_gets_the_conftest_of_the_repository() -> None:
     template = REPOSITORY / "labgrade/handout/templates/conftest.py.in"
     assert template.read_text() == (REPOSITORY / "conftest.py").read_text()
