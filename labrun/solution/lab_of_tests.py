@@ -88,7 +88,7 @@ def notes_on_file(file: Path) -> list[str]:
     """Return a sentence for each lab whose marker a file has without getting the lab's servers. Raises LabError."""
     return [
         f"{file.name} has a marker of {lab.name}, but its tests run only the {DEFAULT_LAB.subject.name}, and no "
-        f"{lab.subject.name}. If they belong to this project's {lab.name}, add the line `import {lab.harness}`"
+        f"{lab.subject.name}. If they belong to this project's {lab.name}, add the line `import {lab.package}.config`"
         for lab in LABS
         if _has_marker_of(lab, file) and _is_overruled(lab, file) and not own_lab_around(file)
     ]
