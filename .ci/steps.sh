@@ -4,6 +4,7 @@ cd "$(dirname "$0")/.."
 unset PYTHONDONTWRITEBYTECODE # some containers set it, and then each of the many short runs compiles all modules
 
 checkout=$PWD
+commit=$(git rev-parse HEAD)
 # The program itself, because other users may be unable to follow pyenv's links. The sandbox `user` needs that, too.
 python=$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')
 has_uncommitted_changes=false
@@ -18,7 +19,7 @@ export TMPDIR=$work/tmp
 mkdir -m 1777 "$TMPDIR"
 
 # copy_commit FOLDER: copy only committed files, so that the steps neither see nor change the checkout.
-copy_commit() { mkdir "$1" && git -C "$checkout" archive HEAD | tar -x -C "$1"; }
+copy_commit() { mkdir "$1" && git -C "$checkout" archive "$commit" | tar -x -C "$1"; }
 
 copy_commit "$work/tree"
 cd "$work/tree"
@@ -119,7 +120,9 @@ install_environment() {
     "$work/env/bin/pip" install -q -c .ci/constraints.txt -e ".[dev]"
 }
 
-# run_level LEVEL: run the project's tests of one level. Many of them wait, so there are more workers than cores.
+# run_level LEVEL: run the project's tests of one level, with this commit's sample of the level release.
+# Many of them wait, so there are more workers than cores.
 run_level() {
-    "$work/env/bin/pytest" -q -n 4 --dist worksteal tests/harness -m "$1" -rfEs --durations 10 "${cache_options[@]}"
+    "$work/env/bin/pytest" -q -n 4 --dist worksteal tests/harness -m "$1" --sample="$commit" \
+        -rfEs --durations 10 "${cache_options[@]}"
 }

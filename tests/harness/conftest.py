@@ -1,6 +1,7 @@
 """Fixtures of the harness tests, which run the lab in a process of its own, as its users do."""
 
 import gc
+import hashlib
 import os
 import signal
 import sys
@@ -26,11 +27,10 @@ PATIENCE = 400  # s; many tests start whole runs of pytest, four at a time, on a
 LEVELS = {"quick": "quick and not (ci or release)", "ci": "(ci or not quick) and not release"}
 """The meaning of `-m quick` and `-m ci`. Of a test's markers the latest level counts, and without any it is `ci`."""
 
-STRIDE = 13
-"""Only the first case of a function with the marker `slow`, and each 13th after it, run before a change lands.
+STRIDES = {"ci": 50, "release": 8}
+"""With `--sample`, these levels run one in so many cases of the level release. The commit decides which ones."""
 
-The number is prime, so that the sample has different values of each parameter if a function combines several.
-"""
+LEVEL = pytest.StashKey[str]()  # the value of -m, as it was given
 
 COPIED_TO_HANDOUTS = ("test_labgob.py", "test_labrpc.py")
 """These files are quick. They cannot say so themselves, because a handout does not know the marker."""
@@ -113,19 +113,47 @@ def _frozen_objects() -> None:
     gc.freeze()
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--sample", metavar="COMMIT", help="with -m ci or -m release: run this commit's sample of the level release"
+    )
+
+
 def pytest_configure(config: pytest.Config) -> None:
-    config.option.markexpr = LEVELS.get(config.option.markexpr, config.option.markexpr)
+    config.addinivalue_line("markers", "drawn: a case of the level release that --sample has chosen")
+    level = config.stash[LEVEL] = config.option.markexpr
+    config.option.markexpr = LEVELS.get(level, level)
+    if _is_sampled(config):
+        config.option.markexpr = f"({LEVELS['ci']}) or drawn" if level == "ci" else "drawn"
+
+
+def _is_sampled(config: pytest.Config) -> bool:
+    return bool(config.getoption("sample", None)) and config.stash[LEVEL] in STRIDES
+
+
+def _is_drawn(case: pytest.Item, *, is_first: bool) -> bool:
+    """Whether a case of the level release belongs to the sample."""
+    config, level = case.config, case.config.stash[LEVEL]
+    if level == "release" and is_first:  # a release runs each function
+        return True
+    if config.getoption("lf", False):  # the commit with the fix has another sample
+        return case.nodeid in config.cache.get("cache/lastfailed", {})
+    digest = hashlib.sha256(f"{config.getoption('sample')} {case.nodeid}".encode()).digest()
+    return int.from_bytes(digest) % STRIDES[level] == 0
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem(collector: pytest.Collector):
-    """Sample the cases of a slow function. This hook gets all of them, whichever of them a command selects."""
+    """Give a function's cases their levels. This hook gets all of them, whichever of them a command selects."""
     cases = yield
     for position, case in enumerate(cases if isinstance(cases, list) else []):
         if collector.path.name in COPIED_TO_HANDOUTS:
             case.add_marker("quick")
         if position > 0 and case.get_closest_marker("slow"):
-            case.add_marker("release" if position % STRIDE else "ci")
+            case.add_marker("release")
+        may_be_drawn = _is_sampled(collector.config) and case.get_closest_marker("release")
+        if may_be_drawn and _is_drawn(case, is_first=position == 0):
+            case.add_marker("drawn")
     return cases
 
 

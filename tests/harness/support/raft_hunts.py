@@ -8,7 +8,7 @@ from labrun.hunt.scenario import Scenario
 from labrun.hunt.written import Subject
 
 ONLY_WALKS = """
-from labrun.labs import lab_of_part
+from labrun.installation.labs import lab_of_part
 from labrun.hunt.plan import hunts_of
 
 for part in ("2A", "4A"):

@@ -31,6 +31,10 @@ def files_of(cases: list[str]) -> set[str]:
     return {case.partition("::")[0] for case in cases}
 
 
+def functions_of(cases: set[str]) -> set[str]:
+    return {case.partition("[")[0] for case in cases}
+
+
 def test_each_file_and_the_oldest_and_newest_folders_are_tested_before_a_change_lands():
     cases = collect("tests/harness", "-m", "not release")
     files = {file.relative_to(REPOSITORY).as_posix() for file in REPOSITORY.glob("tests/harness/test_*/**/test_*.py")}
@@ -38,6 +42,20 @@ def test_each_file_and_the_oldest_and_newest_folders_are_tested_before_a_change_
     updates = [case for case in cases if "test_released_folders.py::test_handout_is_updated[" in case]
     assert updates[0].endswith(f"[{RELEASES[0]}]")
     assert updates[-1].endswith(f"[{RELEASES[-1]}]")
+
+
+@pytest.mark.release
+def test_each_commit_draws_another_sample_and_a_release_runs_each_function():
+    folder = "tests/harness/test_labrun/labs"
+    always, optional = (set(collect(folder, "-m", level)) for level in ("ci", "release"))
+    one, other = (set(collect(folder, "-m", "ci", f"--sample={commit}")) for commit in "ab")
+    assert one != other
+    assert always <= one & other
+    assert one | other < always | optional
+
+    of_release = set(collect(folder, "-m", "release", "--sample=a"))
+    assert of_release < optional
+    assert functions_of(optional) <= functions_of(always | of_release)
 
 
 @pytest.mark.release

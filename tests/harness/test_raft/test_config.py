@@ -358,7 +358,7 @@ def test_hanging_kill_fails_and_names_lock_holder(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch, end: Callable[[Config], object]
 ) -> None:
     monkeypatch.setattr("labrpc.harness.config.KILL_PATIENCE", 0.05)
-    monkeypatch.setattr("labrpc.harness.config.LEAK_PATIENCE", 0.05)
+    monkeypatch.setattr("labrun.harness.cluster.LEAK_PATIENCE", 0.05)
     cfg = cluster.make(1, make=HoldsItsLock)
     raft = cluster.raft(0)
     with raises("Kill has not returned for 0.05 s: Kill of server 0: in HoldsItsLock.Kill, ") as error:
@@ -406,7 +406,7 @@ def test_leak_check_ends_although_new_threads_keep_starting(monkeypatch: pytest.
                 threading.Thread(target=self.go_on, daemon=True).start()
 
     stop = threading.Event()
-    monkeypatch.setattr("labrpc.harness.config.LEAK_LIMIT", 0.2)
+    monkeypatch.setattr("labrun.harness.cluster.LEAK_LIMIT", 0.2)
     cluster = Cluster()
     cfg = cluster.make(1, make=Restless)
     with pytest.warns(LeakWarning, match="still runs after Kill, in .*go_on") as seen:
@@ -446,7 +446,7 @@ def test_traced_cleanup_returns_despite_stuck_threads(monkeypatch: pytest.Monkey
         sys.settrace(None)
 
     monkeypatch.setattr("labrpc.harness.config.KILL_PATIENCE", 0.05)
-    monkeypatch.setattr("labrpc.harness.config.LEAK_PATIENCE", 0.05)
+    monkeypatch.setattr("labrun.harness.cluster.LEAK_PATIENCE", 0.05)
     called: list[tuple[int, bool]] = []
     cluster = Cluster()
     cfg = cluster.make(1, make=HoldsItsLock)

@@ -1,4 +1,4 @@
-"""The steps of walks (labrun.labs.service.walks) over a controller, and over a sharded service.
+"""The steps of walks (labrun.labs.service.hunt.walks) over a controller, and over a sharded service.
 
 In part 4B, the two shards with the keys move among two to five groups, and groups join and leave. Most faults hit a
 group while it hands over or receives a shard. Some walks hold a message of one move until a later move of the same

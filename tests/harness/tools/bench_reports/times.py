@@ -22,11 +22,6 @@ FUNCTIONS = [
     ("hidden runs", "labrun.session.items.explaining", "rerun"),
     ("examining", "labrun.session.items.explaining", "explain"),
     ("examining", "labrun.explain.reruns", "_points_to_base"),
-    # release 1.12
-    ("hidden runs", "labrun.run.virtual_time:VirtualTimeRun", "record_changes"),
-    ("hidden runs", "labrun.run.virtual_time:VirtualTimeRun", "record_above_base"),
-    ("examining", "labrun.run.examination:Examination", "explain"),
-    ("examining", "labrun.run.examination:Examination", "points_to_base"),
 ]
 
 def timed(stage, function):

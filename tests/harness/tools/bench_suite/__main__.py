@@ -43,37 +43,20 @@ import gc, json, os, sys, time
 from pathlib import Path
 home = Path(sys.argv[1])
 sys.path.insert(0, str(home))
-from labrun import HOME, solution
-if not hasattr(solution, "find"):  # up to release 1.12, the package has it
-    from labrun.solution import locate as solution
+from labrun import HOME
+from labrun.labs.kv.description import SERVICE
+from labrun.run.trial_run import run_trial
+from labrun.run.trial_settings import TrialSettings
+from labrun.solution.locate import find
+from labrun.solution.solutions import Solutions
 assert home.resolve() == HOME.resolve(), HOME
-found = solution.find(sys.argv[2], Path())
+raft = find(sys.argv[2], Path())
 
 
-def arguments(has_service):
-    "The first argument of a trial, and its keywords. Version 1.1 (3e1d70c) takes the service as a keyword."
-    if not (home / "labrun/labs").is_dir():
-        from labrun.solution.service import find_service
-        return found, {"service": find_service("kvraft", home) if has_service else None}
-    from labrun.labs.kv.description import SERVICE
-    from labrun.solution.solutions import Solutions
-    return Solutions.of(found, solution.find("kvraft", home, SERVICE)) if has_service else Solutions.of(found), {}
-
-
-if (home / "labrun/run/trial_settings.py").exists():
-    from labrun.run.trial_run import run_trial
-    from labrun.run.trial_settings import TrialSettings
-
-    def run(*args, **options):
-        result = run_trial(TrialSettings(*args, **options))
-        if result.error is not None:
-            raise result.error
-else:  # up to release 1.12
-    from labrun.run.isolated.judge.run import IsolatedRun
-    from labrun.run.virtual_time import VirtualTimeRun
-
-    def run(*args, isolate, **options):
-        (IsolatedRun if isolate else VirtualTimeRun)(*args, lambda line: None, **options).run()
+def run(*args, **options):
+    result = run_trial(TrialSettings(*args, **options))
+    if result.error is not None:
+        raise result.error
 
 
 def used():
@@ -88,12 +71,13 @@ def used():
 
 for line in sys.stdin:
     file, tests, seed, isolate, race, paper = json.loads(line)
-    solutions, more = arguments(Path(file).name.startswith("test_3"))
+    has_service = Path(file).name.startswith("test_3")
+    solutions = Solutions.of(raft, find("kvraft", home, SERVICE)) if has_service else Solutions.of(raft)
     share = 0.0 if race else None
     began = used()
     for test in tests:
         gc.disable()  # as the plugin does: a world is collected after its trial
-        run(solutions, Path(file), test, seed, isolate=isolate, race_share=share, paper="fail" if paper else "off", **more)
+        run(solutions, Path(file), test, seed, isolate=isolate, race_share=share, paper="fail" if paper else "off")
         gc.enable()
     print(used() - began, flush=True)
 """
