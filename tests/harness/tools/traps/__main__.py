@@ -46,7 +46,7 @@ def main() -> int:
         help="run all of the part's tests or scenarios until one finds the mistake",
     )
     parser.add_argument("--designs", type=int, help="number of designs per mistake (default: all)")
-    parser.add_argument("--python", help="run the lab version installed for this interpreter; 1.12 needs --among")
+    parser.add_argument("--python", help="run the lab version installed for this interpreter")
     parser.add_argument("--screens", type=Path, metavar="FOLDER", help="save the screens in FOLDER")
     parser.add_argument("--write", type=Path, metavar="FOLDER", help="write the broken solutions to FOLDER, and exit")
     parser.add_argument("-n", type=int, default=2, help="number of processes (default: 2)")
