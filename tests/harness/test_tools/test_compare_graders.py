@@ -43,16 +43,15 @@ def test_each_difference_is_reported(old, new, kinds):
 
 
 @pytest.mark.parametrize(
-    ("setting", "end", "failures"),
+    ("setting", "ends_comparison", "failures"),
     [
-        ("Moodle", "", ["Ada Bos", "Ben Eng"]),
-        ("Moodle", "student", ["Ben Eng"]),
-        ("Moodle", "term", []),
-        ("Gradescope", "term", ["Ada Bos", "Ada Bos", "Ben Eng"]),
+        ("Moodle", False, ["Ada Bos", "Ben Eng"]),
+        ("Moodle", True, ["Ben Eng"]),
+        ("Gradescope", True, ["Ada Bos", "Ada Bos", "Ben Eng"]),
     ],
 )
-def test_intended_difference_excuses_only_what_its_entry_says(setting, end, failures):
-    entry = Intended((1, 12), Kind.QUESTION_NEW, "a conflicting grade", "a reason", "Moodle", end)
+def test_intended_difference_excuses_only_what_its_entry_says(setting, ends_comparison, failures):
+    entry = Intended((1, 12), Kind.QUESTION_NEW, "a conflicting grade", "a reason", "Moodle", ends_comparison)
     old = Outcome([], [SILENT, upload(ada=5, ben=5)], [])
     new = Outcome([], [ASKS, upload(ada=4, ben=4)], [], setting)
     assert [difference.student for difference, allowed_by in judge(old, new, [entry]) if not allowed_by] == failures

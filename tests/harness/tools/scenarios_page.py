@@ -18,6 +18,7 @@ from labrun import HOME
 from labrun.hunt.plan import hunts_of
 from labrun.installation.labs import PARTS, lab_of_part
 from labrun.labs.kv.harness.config import Config as ServiceConfig
+from labrun.labs.raft.harness.config import Config as RaftConfig
 from labrun.labs.raft.harness.crashes import Crashes
 from labrun.labs.raft.harness.delays import Delays
 from labrun.labs.raft.harness.duties import Duties
@@ -45,7 +46,7 @@ CALL_IN_A_STRING = re.compile(r"""(?:"cfg[\w.]*\.(?=\w+\()|\b(?:step|call)\(\s*"
 
 CLASSES: dict[str, tuple[type, ...]] = {  # of each object in a scenario, in the order of the labs
     "arrival": (SnapshotArrival,),
-    "cfg": (ServiceConfig, ControllerConfig, ShardedConfig),
+    "cfg": (RaftConfig, ServiceConfig, ControllerConfig, ShardedConfig),
     "cfg.crashes": (Crashes,),
     "cfg.delays": (Delays,),
     "cfg.duties": (Duties,),

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
+from labrun.installation.lab_files import ATTACHED
 from labrun.run.simulated_world import Watched, server_of
 from labrun.run.trial_result import RaceFound
 from labrun.run.trial_run import run_trial
@@ -412,7 +413,8 @@ def test_harness_has_no_race(monkeypatch: pytest.MonkeyPatch, test: str) -> None
     """Exceptions are variables that rely on atomic steps of Python. labgob is left out: it uses functools.cache."""
     in_one_step = {"Network._idle", "Network._waiting", "ClientEnd._enabled", "OpenCalls._calls"}
     in_one_step |= {"_HandlerThread._task", "_HandlerThread._given"}
-    harness = tuple(str(REPOSITORY / folder) for folder in ("labrpc", "raft", "tests"))
+    packages = "labrpc", "raft", "tests", *ATTACHED
+    harness = tuple(str(REPOSITORY.joinpath(*package.split("."))) for package in packages)
     monkeypatch.setattr(Watched, "__call__", lambda self, path: path.startswith(harness))
     found = races(REPOSITORY / "raft/raft.py", test, 1, must_pass=True)
     assert {race.variable for race in found} <= in_one_step

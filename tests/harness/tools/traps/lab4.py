@@ -322,7 +322,7 @@ PLANTED = [
     # The groups do not reach each other for some seconds.
     plant(
         "4B",
-        "A transfer that is given up",
+        "An abandoned transfer",
         "gives-up-on-transfer",
         {"itertools.cycle(names)": "names * 40"},
         MIXED,
@@ -331,7 +331,7 @@ PLANTED = [
     # A leader stops its attempts when it loses its role, and takes them for running when it leads again.
     plant(
         "4B",
-        "A transfer that is given up",
+        "An abandoned transfer",
         "former-leader-resumes-no-transfer",
         {"self.busy.discard(transfer)": "pass"},
         MIXED,

@@ -54,7 +54,7 @@ def test_correct_service_passes_each_case(solution, scenario):
 @pytest.mark.release
 def test_failure_names_the_rpc_and_is_printed_stored_and_repeated(lab):
     solution = PLANTED["confirms-shard-before-commit"].designs["clerk-timeout+pushed"](lab.pytester.mkdir("mine"))
-    hunt = "-m4B", "-kconfirms_no_replaced_transfer", f"--shardkv={solution}", "--hunt=1x"
+    hunt = "-m4B", "-kconfirms_no_replaced_transfer", "--shardkv=mine", "--hunt=1x"  # a long path takes rows
     output = lab.run_as_given(*hunt, "--seed=1", "--report=out").stdout.str()
     screen = " ".join(output.partition("first failure")[2].split())
     assert "the old owner's Push reaches a replaced leader" in screen
