@@ -93,8 +93,8 @@ def test_mutant_meets_only_the_passing_tests_that_reach_it(tmp_path, monkeypatch
     }
     lines = list(summary(MUTANTS, [mutant for mutant, catch in catches.items() if not catch], reach))
     assert lines[0::2][:2] == [
-        "scoring.py:7 survives (tests that reach it: 2)",
-        "scoring.py:13 survives (tests that reach it: 0)",
+        "scoring.py:5 survives (tests that reach it: 2)",
+        "scoring.py:11 survives (tests that reach it: 0)",
     ]
     assert lines[-1].split() == ["all", "3", "of", "5", "caught"]
     assert (copy.folder / "scoring.py").read_text() == CODE
