@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from labrpc.harness.observer import TrialObserver
+from labrun.labs.raft.harness.config import Trial as SupervisingTrial
 from raft._harness.observed_raft import last_accepted
 from raft._harness.received_values import read_message, whole_number
 from raft.api import ApplyMsg
@@ -106,7 +107,7 @@ def test_only_an_accepted_command_is_remembered(rf):
     ("method", "is_killed", "is_awaited"), [("Snapshot", False, True), ("Snapshot", True, False), ("Own", True, True)]
 )
 def test_each_call_must_return_except_the_services_after_kill(method, is_killed, is_awaited):
-    trial = Trial(Raft, "seed", print)
+    trial = SupervisingTrial({"raft": Raft}, "seed", print)
     with trial.make_config(1) as cfg:
         rf = cfg.rafts[0]
         setattr(rf, method, MethodType(lambda self: len(trial.open_calls.now()), rf))
