@@ -55,7 +55,8 @@ def test_each_commit_draws_another_sample_and_a_release_runs_each_function():
 
     of_release = set(collect(folder, "-m", "release", "--sample=a"))
     assert of_release < optional
-    assert functions_of(optional) <= functions_of(always | of_release)
+    of_earlier_levels = set(collect(folder, "-m", "not release"))
+    assert functions_of(optional) <= functions_of(of_earlier_levels | of_release)
 
 
 @pytest.mark.release
