@@ -52,7 +52,8 @@ MAX_MESSAGE = 32 << 20
 MAX_VALUE = 1 << 16  # bytes of a box. The judge decodes it, and the result may take 80 times the room
 MAX_ATTRIBUTE = 1 << 20  # bytes of the box of an attribute that a test reads, which may be the whole log
 MAX_SNAPSHOT = 1 << 20  # bytes of a snapshot in lab 2, whose harness decodes it
-MAX_DECODING = 0.05  # s of CPU time in which the judge must decode a command
+MAX_DECODING = 0.05  # s of CPU time in which the judge must decode a command. Those of the labs take less than 1 ms
+DECODING_ATTEMPTS = 3
 MAX_LINES, MAX_OUTPUT = 10_000, MAX_FRAME // 2  # the printed lines of a server, and their bytes
 MAX_NAME = 200  # characters of a name
 MAX_FIELDS = 50  # declared fields of a message's class
@@ -452,18 +453,26 @@ def unbox(data: bytes) -> Any:
 
 
 def unbox_command(data: bytes) -> Any:
-    """The command in a box. Raises FrameError, also if it takes long to decode: a server may send many."""
-    began = time.thread_time()
+    """The command in a box. Raises FrameError, also if it takes long to decode: a server may send many.
+
+    A pause of a virtual machine counts as CPU time, so a command is only refused if it is slow each time.
+    """
+    for _ in range(DECODING_ATTEMPTS):
+        began = time.thread_time()
+        command = _command_in(data)
+        if time.thread_time() - began <= MAX_DECODING:
+            return command
+    raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")
+
+
+def _command_in(data: bytes) -> Any:
     try:
-        command = unbox(data)
+        return unbox(data)
     except FrameError as error:  # the solution may have registered a class of its own, such as a no-op
         try:
-            command = Foreign(look(labgob.decode_plain(data)["Value"]))
+            return Foreign(look(labgob.decode_plain(data)["Value"]))
         except labgob.LabgobError, LookupError, TypeError:
             raise error from None
-    if time.thread_time() - began > MAX_DECODING:
-        raise FrameError(f"a command that takes more than {1000 * MAX_DECODING:g} ms to read")
-    return command
 
 
 def look(value: Any) -> str:

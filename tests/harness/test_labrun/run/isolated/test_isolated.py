@@ -975,6 +975,12 @@ def test_command_that_is_slow_to_decode_ends_its_server(servers: Servers, monkey
 # --- busy machines, --isolate, frames -------------------------------------------------------------------------------
 
 
+def test_pause_of_the_machine_is_not_blamed_on_a_command(monkeypatch: pytest.MonkeyPatch) -> None:
+    readings = iter([0.0, 2.0, 2.0, 2.001])
+    monkeypatch.setattr(wire, "time", SimpleNamespace(thread_time=lambda: next(readings)))
+    assert wire.unbox_command(wire.box(101)) == 101
+
+
 def test_failure_on_overloaded_machine_is_not_judged(servers: Servers, monkeypatch: pytest.MonkeyPatch) -> None:
     file = servers.folder / "test_x.py"
     file.write_text(
