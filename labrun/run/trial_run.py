@@ -110,8 +110,10 @@ class TrialRun(ABC):
                 body=s.body and s.body.again(),
             )
         )
-        with suppress(Exception), _hidden():
+        with suppress(Exception), _hidden():  # the test may fail, also after the harm
             rerun.execute(test)
+        if self.journal and rerun.journal and not self.journal.failures:
+            self.journal.failures += rerun.journal.failures  # so that the report says what was not checked
         return rerun._harm_watch.harm if rerun._harm_watch else ""
 
     def watch_for_harm(self, config: Config, journal: Journal | None, threading: ModuleType) -> None:

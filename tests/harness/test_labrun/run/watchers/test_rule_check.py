@@ -75,6 +75,19 @@ def test_messages_of_two_leaders_are_only_a_warning_if_get_state_denies_them(lab
     result.stdout.fnmatch_lines(["  warning: the paper forbids this: servers * both acted as leader*"])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("how", ["--sim", ""])
+def test_internal_error_while_asking_is_reported_and_not_blamed_on_the_solution(lab: Lab, how: str) -> None:
+    lab.allows_internal_errors = True
+    lab.solution(TWO_LEADERS)
+    lab.pytester.makepyfile(
+        defect="from labrun.labs.raft.rules.rival_leaders import RivalLeaders\ndel RivalLeaders._see_leader"
+    )
+    result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", "-p", "defect", *how.split())
+    result.assert_outcomes(passed=1)
+    assert "internal error; please report it: AttributeError" in " ".join(result.stdout.str().split())
+
+
 def test_asking_for_two_leaders_leaves_the_run_as_it_is(lab: Lab) -> None:
     lab.solution(TWO_LEADERS)
     figures = set()
