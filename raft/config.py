@@ -240,7 +240,7 @@ class Config(shared.Config, RaftGroup):
                 self._apply_failed(error, self._describe_conflict(error, i, m))
 
     def _snapshot_if_due(self, service: ServiceState, rf: Raft, index: int) -> None:
-        if (index + 1) % SnapShotInterval == 0:
+        if is_snapshot_index(index):
             self._call_snapshot(service, rf, index)
 
     def _call_snapshot(self, service: ServiceState, rf: Raft, index: int) -> None:
@@ -449,6 +449,11 @@ class Config(shared.Config, RaftGroup):
 
     def _applied_facts(self, index: int) -> str:
         return describe_applied(self._applied(index), index)
+
+
+def is_snapshot_index(index: int) -> bool:
+    """Return whether a service of part 2D makes a snapshot after it has applied this index."""
+    return (index + 1) % SnapShotInterval == 0
 
 
 def equal(a: Any, b: Any) -> bool:

@@ -24,7 +24,7 @@ class ServiceConfig(ServiceGroup, raft.config.Config, ClerkConfig):
         self.setunreliable(unreliable)
 
     def _count_commands(self) -> int:
-        return self.operations
+        return ClerkConfig._count_commands(self)  # and not the indices of Raft's log
 
     def _shuffled_ends(self, clerk: Instance, to: Collection[int]) -> dict[int, ClerkEnd]:
         """Return a new clerk's end to each server, in a random order. Only those to the servers in `to` work."""

@@ -61,7 +61,9 @@ class Config(raft.config.Config, ScenarioCluster):
         return message
 
     def _snapshot_if_due(self, service: ServiceState, rf: Raft, index: int) -> None:
-        self._steered_services.snapshot_if_due(service, rf, index)
+        """Let a scenario choose the indices of snapshots, and postpone the calls."""
+        if self._steered_services.is_snapshot_due(service.server, index):
+            self._steered_services.call_or_postpone_snapshot(service, rf, index)
 
     def _release_threads(self) -> None:
         if self._random_commands:

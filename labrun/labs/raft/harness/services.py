@@ -8,7 +8,7 @@ from typing import Any
 from labrun.labs.raft.harness.delays import Delays
 from raft._harness.observed_raft import is_killed
 from raft.api import Raft
-from raft.config import Config, ServiceState, SnapShotInterval
+from raft.config import Config, ServiceState, is_snapshot_index
 
 __tracebackhide__ = True
 
@@ -65,10 +65,8 @@ class Services:
             if call:
                 call()
 
-    def snapshot_if_due(self, service: ServiceState, rf: Raft, index: int) -> None:
+    def call_or_postpone_snapshot(self, service: ServiceState, rf: Raft, index: int) -> None:
         """Call Snapshot for a service that has just applied an index, now or later, as the scenario has chosen."""
-        if not self._is_snapshot_due(service.server, index):
-            return
         call = functools.partial(self._cfg._call_snapshot, service, rf, index)
         postponed = self._postponed
         # A killed Raft may never return from Snapshot, so its call must stay in its own service's thread.
@@ -77,9 +75,10 @@ class Services:
         else:
             call()
 
-    def _is_snapshot_due(self, i: int, index: int) -> bool:
+    def is_snapshot_due(self, i: int, index: int) -> bool:
+        """Return whether server i's service makes a snapshot at an index, by the scenario's choice or as usual."""
         if i in self._delays.snapshot_indices:
             return index in self._delays.snapshot_indices[i]
         if i in self._delays.snapshot_intervals:
             return index % self._delays.snapshot_intervals[i] == 0
-        return (index + 1) % SnapShotInterval == 0
+        return is_snapshot_index(index)
