@@ -446,10 +446,15 @@ def read_table(policy: Path) -> dict[str, Any]:
 
 def describe_strictness(g: Grading, tests: Iterable[str]) -> str:
     """Tell the staff in one line how many trials each test has, and whether a broken rule costs points."""
-    trials = f"each test has {g.describe_trials(tests)}"
+    clauses = [f"each test has {g.describe_trials(tests)}"]
     if g.syllabus.own_lab:  # it has no rules
-        return trials
-    rule = f"broken rule of the {g.syllabus.piece.name} paper"
+        return clauses[0]
+    if g.harm_cost:
+        clauses.append(f"harm in a scenario costs {100 * g.harm_cost:g}% of its part's points")
+    rule = f"a broken rule of the {g.syllabus.piece.name} paper"
+    if g.paper == "safety":
+        clauses.append("two leaders in one term fail a trial")
+        rule = f"otherwise {rule}"
     costs = []
     if g.paper == "fail":
         costs.append("fails its trial")
@@ -458,9 +463,7 @@ def describe_strictness(g: Grading, tests: Iterable[str]) -> str:
     if g.hunt and g.hunt_cost:
         costs.append(f"costs {100 * g.hunt_cost:g}% of its part's points in a hunt")
     cost = " and ".join(costs) or "costs no points"
-    if g.harm_cost:
-        return f"{trials}, harm in a scenario costs {100 * g.harm_cost:g}% of its part's points, and a {rule} {cost}"
-    return f"{trials}, and a {rule} {cost}"
+    return f"{', '.join(clauses)}, and {rule} {cost}"
 
 
 def describe_harm_cost(g: Grading) -> str:

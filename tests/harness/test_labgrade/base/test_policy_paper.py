@@ -174,9 +174,9 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
 @pytest.mark.parametrize(
     ("settings", "ending"),
     [
-        ({}, "and a broken rule of the Raft paper costs no points"),
+        ({}, "two leaders in one term fail a trial, and otherwise a broken rule of the Raft paper costs no points"),
         (
-            {"harm_cost": 0.1},
+            {"harm_cost": 0.1, "paper": "warn"},
             "harm in a scenario costs 10% of its part's points, and a broken rule of the Raft paper costs no points",
         ),
         ({"paper": "off", "warning_cost": 0.1, "hunt": 9}, "and a broken rule of the Raft paper costs no points"),

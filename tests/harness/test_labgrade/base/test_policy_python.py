@@ -17,7 +17,7 @@ from labrun.check import course_python
 from labrun.installation.lab_files import HOME, MANIFEST
 from support.course.small_course import FAILS, PASSES, POLICY
 from support.course.small_course import course as course
-from test_labrun.check.fake_check import Machine
+from test_labrun.check.fake_check import Machine, fails
 
 pytestmark = pytest.mark.quick
 
@@ -144,6 +144,7 @@ def test_check_names_the_courses_python_if_the_student_has_another(handout, use_
         line == f"graded with Python {of_course}, not {of_student}: delete .venv and reinstall with python{of_course}"
     )
     assert machine.check().is_done
+    assert line in Machine(fails("", "TestX2A")).check(max_mistakes=1).lines(80)
 
 
 def test_update_does_not_guess_the_python_of_an_earlier_handout(handout, use_python):

@@ -27,3 +27,14 @@ def test_terminal_gets_the_same_words_as_a_pipe_within_its_width(course, monkeyp
     assert wrapped.split() == piped.split()
     assert max(map(len, wrapped.splitlines())) <= 80 < max(map(len, piped.splitlines()))
     assert "`labgrade return out --late ada_bos`" in wrapped
+
+
+def test_explanation_is_wrapped_between_words(course, monkeypatch):
+    course.write("in/eve.py", FAILS)
+    course.grade()
+    piped = course.run("explain", "out", "eve")
+    monkeypatch.setenv("COLUMNS", "40")
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    wrapped = course.run("explain", "out", "eve")
+    assert wrapped.split() == piped.split()
+    assert len(wrapped.splitlines()) > len(piped.splitlines())
