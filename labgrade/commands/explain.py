@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from labgrade.base.errors import GradingError
-from labgrade.base.terminal import show
+from labgrade.base.program import PROGRAM
 from labgrade.commands.folder import for_reading
 from labgrade.commands.status import notes_on_results
 from labgrade.commands.which_half import explain_halves
@@ -29,10 +29,7 @@ def explain(options: argparse.Namespace) -> None:
         for note in (*notes_on_results(course.folder), *notes_on_edited_files(course)):
             print(f"labgrade: {note}", file=sys.stderr)
         results = ClassResults(course)
-        about_files = _describe_failure_files(results, name, test)  # first, because it renames them in the grade
-        show(*_describe(results, name, test))
-        for line in about_files:
-            print(line, flush=True)  # a log has its own layout
+        print("\n".join(_describe(results, name, test)), flush=True)  # not wrapped: people paste its code and commands
         if options.which_half:
             for line in explain_halves(course, results.trials.submissions[name], test):
                 print(line, flush=True)
@@ -40,19 +37,14 @@ def explain(options: argparse.Namespace) -> None:
 
 def _describe(results: ClassResults, name: str, test: str) -> list[str]:
     g, grading = results.grades[name], results.course.grading
+    files = take_failure_files(results.trials.submissions[name].folder, g)
     lines = describe_grade(g, grading.scoring, test)
     lines.insert(1, f"mode {grading.mode}, seeds starting at {grading.seed}")
     if hidden := [t.test for t in g.tests if t.is_hidden and test in ("", t.test)]:
         lines.insert(0, f"Do not share this text with students: it has the details of the hidden {listed(hidden)}")
     for failed in (t.test for t in g.tests if t.test in hidden and t.failures):
-        command = shlex.join(["labgrade", "repeat", shown_path(results.course.out), name, failed])
-        lines.append(f"repeat the hidden test with: {command}")
-    return lines
-
-
-def _describe_failure_files(results: ClassResults, name: str, test: str) -> list[str]:
-    g, lines = results.grades[name], []
-    files = take_failure_files(results.trials.submissions[name].folder, g)
+        command = shlex.join(["repeat", shown_path(results.course.out), name, failed])
+        lines.append(f"repeat the hidden test with: {PROGRAM} {command}")
     folder = Path(shown_path(results.course.out / name))
     failures = [failure for t in g.tests if test in ("", t.test) for failure in t.failures if failure.log]
     if failures and not test:

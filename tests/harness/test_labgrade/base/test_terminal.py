@@ -29,12 +29,11 @@ def test_terminal_gets_the_same_words_as_a_pipe_within_its_width(course, monkeyp
     assert "`labgrade return out --late ada_bos`" in wrapped
 
 
-def test_explanation_is_wrapped_between_words(course, monkeypatch):
+def test_explanation_keeps_its_lines_so_that_code_and_commands_can_be_pasted(course, monkeypatch):
     course.write("in/eve.py", FAILS)
     course.grade()
     piped = course.run("explain", "out", "eve")
     monkeypatch.setenv("COLUMNS", "40")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    wrapped = course.run("explain", "out", "eve")
-    assert wrapped.split() == piped.split()
-    assert len(wrapped.splitlines()) > len(piped.splitlines())
+    assert course.run("explain", "out", "eve") == piped
+    assert max(map(len, piped.splitlines())) > 40
