@@ -269,9 +269,12 @@ def _grade_hunts(
 def hunt_summary(found: HuntResult) -> str:
     if not found.story:
         return f"{found.part}: the scenarios did not finish: {found.message}"
-    cost = "no points"
-    if found.cost:
-        cost = "points" if found.hides_cost else f"{found.cost:g} points"
+    if not found.cost:
+        cost = "no points"
+    elif found.hides_cost:
+        cost = "points"
+    else:
+        cost = "1 point" if found.cost == 1 else f"{found.cost:g} points"
     return f"{found.part}: a scenario {'shows harm' if found.is_harm else 'fails'}: {found.message}, which costs {cost}"
 
 

@@ -52,7 +52,8 @@ def main() -> int:
     for part, (scenario, cost) in failed_scenarios(settings, policy, scores).items():
         total = round(total - cost, 2)
         rows.append(f"| scenarios of part {part} | {-cost or 0:g} |")
-        print(f"A scenario of part {part} fails, which costs {cost:g} points: {scenario.message}\n{scenario.repeat}\n")
+        amount = "1 point" if cost == 1 else f"{cost:g} points"
+        print(f"A scenario of part {part} fails, which costs {amount}: {scenario.message}\n{scenario.repeat}\n")
     most = sum(available.values())
     if absent:
         note = f"Not scored, because this repository lacks them: {', '.join(absent)}. Get them from the template."

@@ -47,13 +47,13 @@ def let_scenarios_fail(monkeypatch, **failure):
 @pytest.mark.parametrize(
     ("failure", "keys", "points", "cost"),
     [
-        (HARM, "", 9, "1 points"),
-        ({"cause": "died"}, "", 9, "1 points"),
+        (HARM, "", 9, "1 point"),
+        ({"cause": "died"}, "", 9, "1 point"),
         ({"cause": "paper"}, "", 10, "no points"),
         ({"cause": "duty"}, "", 10, "no points"),
         ({"cause": "lab"}, "", 10, "no points"),
         (HARM, "hunt = 5\nhunt_cost = 0.3", 7, "3 points"),
-        (HARM, "hunt = 5", 9, "1 points"),
+        (HARM, "hunt = 5", 9, "1 point"),
     ],
     ids=["harm", "exception", "rule", "liveness", "no agreement", "the larger cost", "free hunt"],
 )
@@ -63,7 +63,7 @@ def test_only_a_fact_costs_points_and_the_feedback_lists_the_rest(course, monkey
     course.write("in/ada.py", PASSES)
     course.grade()
     assert course.scores() == {"ada": points}
-    assert f"it fails, which costs {cost}" in Path("out/ada/feedback.txt").read_text()
+    assert f"it fails, which costs {cost}\n" in Path("out/ada/feedback.txt").read_text()
 
 
 @pytest.mark.quick
