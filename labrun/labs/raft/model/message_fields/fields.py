@@ -1,4 +1,19 @@
-"""Read the paper's fields from the encoded messages of a solution's class."""
+"""Read the paper's fields from the encoded messages of a solution's class.
+
+Suppose that a solution has this reply to AppendEntries, and sends `Reply(3, True, 7)`:
+
+    class Reply:
+        CurrentTerm: int = 0
+        Success: bool = False
+        MatchIndex: int = 0
+
+`Fields(Reply, "append reply")` finds the paper's `term` and `success` among the names. The paper has no MatchIndex, so
+that is one of the solution's *own* fields. `read` then turns the bytes into a RaftMessage with `term=3`, `success=True`
+and `own=(7,)`.
+
+An own field can change what a message means: this success may acknowledge the log only up to index 7. So a RaftMessage
+also says which own fields were set, and the rules draw no conclusion that such a field could make false.
+"""
 
 import contextlib
 import functools
@@ -71,9 +86,10 @@ class StatusField(NamedTuple):
 class Fields:
     """Finds the paper's fields in the messages of one class.
 
-    known   the keys of fields whose names do not tell, by their names in FIGURE. Those of log entries are called
-            "entry term" and "entry command"
-    status  the meaning of the values, if a reply's Success or VoteGranted is no bool
+    kind    the paper's message for which the class stands: a key of FIGURE
+    known   the fields that were recognised by their values, because their names are unusual. It maps each name in
+            FIGURE to a key of the class. The fields of log entries are called "entry term" and "entry command"
+    status  the meaning of the values, if a reply's Success or VoteGranted is not a bool
     """
 
     def __init__(
@@ -85,41 +101,48 @@ class Fields:
         status: StatusField | None = None,
     ) -> None:
         known = known or {}
+        self.name = cls.__name__
         self.status = status
         self._conventions = conventions
-        self.name = cls.__name__
-        self._figure = kind
-        self.entry: Fields | None = None  # the fields of log entries
+        self._kind_in_figure = kind
+
+        # All fields of the class.
         self.defaults: dict[Key, Any] = {}
         self._names: dict[Key, str] = {}
         for field in sent_fields(cls):
             key, default = field.key if kind == "entry" else field.name, field.plain_default
             self.defaults[key] = default if issubclass(type(default), _COMPARABLE) else None
             self._names[key] = field.name
-        # By name in FIGURE:
-        self.keys = _named(self._names, kind)
-        self.keys |= {n: known[n] for n in FIGURE[kind] if n in known}
+
+        # The paper's fields. `keys` maps their names in FIGURE to their keys in the class.
+        self.keys = _recognised_by_name(self._names, kind)
+        self.keys |= {name: known[name] for name in FIGURE[kind] if name in known}
         self._readers = [
             (name, key, self.defaults.get(key), TYPES.get(name, int))
             for name, key in self.keys.items()
             if name in RaftMessage.__struct_fields__
         ]
-        # The fields that the paper does not have, with their defaults. A float, such as a time, is no index or flag.
-        self._own = [
+
+        # The solution's own fields, with their defaults. A float, such as a time, cannot be an index or a flag.
+        self._own_keys = [
             (key, default)
             for key, default in self.defaults.items()
             if key not in self.keys.values() and type(default) is not float
         ]
-        self.own = [(self._names[key], default) for key, default in self._own]
-        self._numbers: dict[str, dict[Any, str] | None] = defaultdict(dict)  # for `offset`; None: a counter
+        self.own = [(self._names[key], default) for key, default in self._own_keys]
         self.kind = "other" if kind == "vote" and self.own else kind  # it may be another request, such as a PreVote
-        self._keeping_entries: Callable[[Any], dict[Any, Any]] | None = None
+        # For `offset`: the values of each own field so far, by the indices of their messages.
+        self._own_values: dict[str, dict[Any, str]] = defaultdict(dict)
+        self._counters: set[str] = set()  # the own fields that have differed between messages with the same indices
+
+        # The log entries in an AppendEntries. They stay encoded until a rule needs one.
+        self.entry: Fields | None = None
+        self._decode_except_entries: Callable[[Any], dict[Any, Any]] | None = None
         if "entries" in self.keys:
             entries = str(self.keys["entries"])
-            of_entries = {name: known[f"entry {name}"] for name in FIGURE["entry"] if f"entry {name}" in known}
-            if entry := labgob.record_in_field(cls, entries) or (tuple if of_entries else None):
-                self.entry = Fields(entry, "entry", of_entries)
-            self._keeping_entries = _plain_decoder(entries, tuple(map(str, self.defaults)))
+            self.entry = _fields_of_entries(labgob.record_in_field(cls, entries), known)
+            self._decode_except_entries = _plain_decoder(entries, tuple(map(str, self.defaults)))
+
         self.read = functools.lru_cache(MAX_CACHED)(self.decode)
 
     def has(self, name: str) -> bool:
@@ -134,7 +157,7 @@ class Fields:
         return value
 
     def set_in(self, own: tuple[Any, ...]) -> list[str]:
-        """Return the names of the fields in RaftMessage.own that lack their defaults, which may be unknown."""
+        """Return the names of the own fields that differ from their defaults. `own` is a RaftMessage.own."""
         names = []
         for (name, default), value in zip(self.own, own, strict=True):
             if value != default and (value or default):  # empty values, such as None and 0, count as equal
@@ -145,7 +168,7 @@ class Fields:
     def missing(self) -> list[str]:
         """The paper's fields that the rules need, and that are not known in this class."""
         known = self.keys.keys() - set(ANSWERS) if self.has_unread_status else self.keys.keys()
-        return [name for name in FIGURE[self._figure] if name not in known and name not in UNUSED_FIELDS]
+        return [name for name in FIGURE[self._kind_in_figure] if name not in known and name not in UNUSED_FIELDS]
 
     @property
     def has_unread_status(self) -> bool:
@@ -154,28 +177,56 @@ class Fields:
         return self.status is None and any(type(self.defaults[key]) in (int, str) for key in keys)
 
     def offset(self, message: RaftMessage, has_snapshots: bool) -> str | None:
-        """Return the name of a field that may say from where the message's indices count, or None.
+        """Return the name of an own field that may be the offset of the message's indices, or None.
 
-        Some leaders count from the end of their snapshot, and send this end, or an index that counts from the beginning
-        of the log, in a field that the paper does not have. Before the first snapshot, this number is the same in all
-        messages with the same indices; a counter is not. This needs all messages in their order.
+        Some leaders count indices from the end of their snapshot, and send the offset, or the true index, in an own
+        field. Unlike a counter, such a field is the same in all messages with the same indices, until the first
+        snapshot. Call this for each message, in order.
         """
         if not self.has("prevlogindex"):
             return None
         for name, default in self.own:
-            value, known = (message.sent or {}).get(name, default), self._numbers[name]
-            if known is not None and type(value) not in (bool, str, bytes):
-                number = repr(value)  # or a dataclass that contains it
-                if has_snapshots and {number} != set(known.values()):
-                    return name
-                if known.setdefault((message.prevlogindex, message.last), number) != number:
-                    self._numbers[name] = None
+            value = (message.sent or {}).get(name, default)
+            if name in self._counters or type(value) in (bool, str, bytes):
+                continue
+            number = repr(value)  # the value may also be a dataclass that contains the number
+            earlier = self._own_values[name]
+            if has_snapshots and {number} != set(earlier.values()):  # it has not been constant
+                return name
+            first_with_same_indices = earlier.setdefault((message.prevlogindex, message.last), number)
+            if number != first_with_same_indices:
+                self._counters.add(name)
         return None
 
     def decode(self, data: bytes | msgspec.Raw) -> RaftMessage:
+        """Decode a message. `read` does the same, with a cache."""
         sent = self._decode_fields(data)
         if sent is None:
             return RaftMessage()
+        values = self._values_of_paper(sent)
+        if not self.own:
+            return RaftMessage(sent, **values)
+
+        own = tuple([sent.get(key, default) for key, default in self._own_keys])
+        set_names = self.set_in(own)
+        if not values.get("success"):
+            return RaftMessage(sent, own, says_more=bool(set_names), **values)
+
+        # A success, which its own fields may limit.
+        set_names = [name for name in set_names if name not in self._conventions.redundant]
+        limits = self._limits(own)
+        unexplained = (name for name in set_names if name not in limits and name not in self._conventions.ignored)
+        return RaftMessage(
+            sent,
+            own,
+            says_more=bool(set_names),
+            limits=tuple(limits.values()),
+            unexplained=next(unexplained, ""),
+            **values,
+        )
+
+    def _values_of_paper(self, sent: dict[Any, Any]) -> dict[str, Any]:
+        """Return the paper's fields by their names in RaftMessage, with the solution's conventions applied."""
         values: dict[str, Any] = {}
         for name, key, default, kind in self._readers:
             value = sent.get(key, default)  # a field with its zero value is not sent
@@ -190,26 +241,20 @@ class Fields:
                 values[name] = numbering.to_index(values[name])
         if "prevlogindex" in values and "entries" in values:
             values["last"] = values["prevlogindex"] + len(values["entries"])
-        if not self.own:
-            return RaftMessage(sent, **values)
-        own = tuple([sent.get(key, default) for key, default in self._own])
-        more = self.set_in(own)
-        if not values.get("success"):
-            return RaftMessage(sent, own, bool(more), **values)
-        more = [name for name in more if name not in self._conventions.redundant]
-        limits = self._limits(own)
-        unexplained = next((name for name in more if name not in limits and name not in self._conventions.ignored), "")
-        return RaftMessage(sent, own, bool(more), tuple(limits.values()), unexplained, **values)
+        return values
 
     def _limits(self, own: tuple[Any, ...]) -> dict[str, int]:
-        numberings = self._conventions.limits
-        pairs = zip(self.own, own, strict=True)
-        return {name: numberings[name].to_index(n) for (name, _), n in pairs if name in numberings and type(n) is int}
+        """Return the index up to which a success acknowledges the log, for each own field that is known to say so."""
+        limits = {}
+        for (name, _), value in zip(self.own, own, strict=True):
+            if name in self._conventions.limits and type(value) is int:
+                limits[name] = self._conventions.limits[name].to_index(value)
+        return limits
 
     def _decode_fields(self, data: bytes | msgspec.Raw) -> dict[Any, Any] | None:
-        if self._keeping_entries is not None:
-            with contextlib.suppress(Exception):  # of msgspec: the entries are no list, or the data is damaged
-                return self._keeping_entries(data)
+        if self._decode_except_entries is not None:
+            with contextlib.suppress(Exception):  # from msgspec: the entries are not a list, or the data is damaged
+                return self._decode_except_entries(data)
         try:
             sent = labgob.decode_plain(data)
         except labgob.LabgobError:
@@ -238,7 +283,15 @@ def parts_of_entry(entry: Any) -> dict[Key, Any]:
     return entry if type(entry) is dict else {}
 
 
-def _named(names: dict[Key, str], kind: str) -> dict[str, Key]:
+def _fields_of_entries(cls: type | None, known: Mapping[str, Key]) -> Fields | None:
+    """Return the Fields of a log's entries, or None if they are unknown. `cls` is their class in the annotation."""
+    known_in_entry = {name: known[f"entry {name}"] for name in FIGURE["entry"] if f"entry {name}" in known}
+    if cls is None and not known_in_entry:
+        return None
+    return Fields(cls or tuple, "entry", known_in_entry)
+
+
+def _recognised_by_name(names: dict[Key, str], kind: str) -> dict[str, Key]:
     """Find the fields whose names tell their meaning. If several names have the same meaning, none of them counts."""
     meanings = {key: meaning_of(name, kind) for key, name in names.items()}
     taken = list(meanings.values())
