@@ -79,7 +79,7 @@ def test_messages_of_two_leaders_are_only_a_warning_if_get_state_denies_them(lab
 @pytest.mark.parametrize("how", ["--sim", ""])
 def test_internal_error_while_asking_is_reported_and_not_blamed_on_the_solution(lab: Lab, how: str) -> None:
     lab.allows_internal_errors = True
-    lab.solution(TWO_LEADERS)
+    lab.solution(PASSES_ON_A_HEARTBEAT)
     lab.pytester.makepyfile(
         defect="from labrun.labs.raft.rules.rival_leaders import RivalLeaders\ndel RivalLeaders._see_leader"
     )
