@@ -63,7 +63,7 @@ def verify(grading: Grading, processes: int) -> int:
         hidden_reads = describe_hidden_reads(records.values(), grading)
     print(*closing_table(grades, grading, tests, width_for_tables()), sep="\n")
     print(*_describe_losses(solution, grading.scoring), sep="\n")
-    print(describe_strictness(grading, tests))
+    show(describe_strictness(grading, tests))
     verdicts = [_judge_solution(solution), *map(_judge_skeleton, skeletons)]
     verdicts += [(False, sentence) for sentence in hidden_reads]
     for is_right, text in verdicts:
