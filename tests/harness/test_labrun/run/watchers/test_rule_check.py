@@ -60,7 +60,9 @@ def test_broken_rule_gives_each_time_once(lab: Lab) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "", "--paper", "--isolate", "--race", "--sim --isolate", "--sim -n1"])
 def test_two_leaders_fail_a_trial_in_every_mode(lab: Lab, how: str) -> None:
-    lab.solution(TWO_LEADERS)
+    # The election ends well before checkOneLeader first asks, at 0.45 s. Otherwise that check could find both leaders.
+    timeout = "random.uniform(0.4, 0.8)"
+    lab.solution(changed(TWO_LEADERS, {timeout: f"(0.2 if self.me == 0 and self.currentTerm == 0 else {timeout})"}))
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how.split())
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*own checks have passed*", "*both said that they lead term*"])
