@@ -176,6 +176,11 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
     [
         ({}, "two leaders in one term fail a trial, and otherwise a broken rule of the Raft paper costs no points"),
         (
+            {"harm_cost": 0.1},
+            "harm in a scenario costs 10% of its part's points, two leaders in one term fail a trial, "
+            "and otherwise a broken rule of the Raft paper costs no points",
+        ),
+        (
             {"harm_cost": 0.1, "paper": "warn"},
             "harm in a scenario costs 10% of its part's points, and a broken rule of the Raft paper costs no points",
         ),

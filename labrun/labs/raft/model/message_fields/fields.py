@@ -124,12 +124,12 @@ class Fields:
         ]
 
         # The solution's own fields, with their defaults. A float, such as a time, cannot be an index or a flag.
-        self._own_keys = [
+        self._own_by_key = [
             (key, default)
             for key, default in self.defaults.items()
             if key not in self.keys.values() and type(default) is not float
         ]
-        self.own = [(self._names[key], default) for key, default in self._own_keys]
+        self.own = [(self._names[key], default) for key, default in self._own_by_key]
         self.kind = "other" if kind == "vote" and self.own else kind  # it may be another request, such as a PreVote
         # For `offset`: the values of each own field so far, by the indices of their messages.
         self._own_values: dict[str, dict[Any, str]] = defaultdict(dict)
@@ -191,7 +191,7 @@ class Fields:
                 continue
             number = repr(value)  # the value may also be a dataclass that contains the number
             earlier = self._own_values[name]
-            if has_snapshots and {number} != set(earlier.values()):  # it has not been constant
+            if has_snapshots and {number} != set(earlier.values()):  # only a constant cannot be the offset
                 return name
             first_with_same_indices = earlier.setdefault((message.prevlogindex, message.last), number)
             if number != first_with_same_indices:
@@ -207,7 +207,7 @@ class Fields:
         if not self.own:
             return RaftMessage(sent, **values)
 
-        own = tuple([sent.get(key, default) for key, default in self._own_keys])
+        own = tuple([sent.get(key, default) for key, default in self._own_by_key])
         set_names = self.set_in(own)
         if not values.get("success"):
             return RaftMessage(sent, own, says_more=bool(set_names), **values)
