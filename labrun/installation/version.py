@@ -10,7 +10,7 @@ from labrun.check_python import OLDEST
 from labrun.installation.lab_files import HOME, MANIFEST, TESTS, harness_files
 from labrun.installation.labs import PARTS
 
-RELEASE = "2.1.0"
+RELEASE = "2.2.0"
 """The version in pyproject.toml. An installation's metadata is outdated after `git pull` or a handout's update."""
 
 OLDEST_PYTHON = "{}.{}".format(*OLDEST)
@@ -28,7 +28,7 @@ def version_numbers(python: str) -> tuple[int, ...]:
 
 @functools.cache
 def lab_version() -> str:
-    """The release, and a digest of the harness and the lab's tests: "2.1.0+0123456789ab".
+    """The release, and a digest of the harness and the lab's tests: "2.2.0+0123456789ab".
 
     Solutions, skeletons and line ends do not count, so a handout has the version of the lab that made it.
     """

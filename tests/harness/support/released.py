@@ -21,6 +21,7 @@ RELEASES = [
     "15d286b2",
     "ec43f416",
     "4c39d745",
+    "5f911ddb",
 ]
 """The commits of the releases, the oldest first."""
 

@@ -70,6 +70,10 @@ leading without a majority. Dee passes all trials, and fails the hunt. Beside ea
 `NAME-expected.json` has the scores of 2.0, also the withheld ones, and the decisions on its class page.
 `handout-with-policy/` has the policy `2A`, `template/` has `hunt.toml`, and `student/report` has a picture.
 
+`released/5f911ddb.tar.xz` (version 2.1) has the same folders. In each term, Pia's extension is a decision, the staff has taken
+back an upload, and Ned's question is open. `hunt.toml` also has `harm_cost` and `test_trials`. `two-uploads/` has the term on
+Canvas after its first download: the staff has corrected Eve's file after the first upload, and no class list has followed.
+
 `released/odd-courses.tar.xz` has three courses that versions 1.0 to 1.1 (e33de1a) have graded, some of them wrongly:
 COMMIT/canvas, COMMIT/moodle and COMMIT/plain. Each release got the class list and the groups if it had options for
 them.
@@ -229,6 +233,8 @@ def test_journal_with_several_groups_gives_a_picture(released: Path) -> None:
 @pytest.mark.parametrize(
     ("release", "name", "paper", "points"),
     [
+        ("5f911ddb", "template", "safety", 40),
+        ("5f911ddb", "handout-with-policy", "safety", 30),
         ("4c39d745", "template", "safety", 40),
         ("4c39d745", "handout-with-policy", "safety", 30),
         ("ec43f416", "template", "fail", 30),
@@ -253,7 +259,7 @@ PLATFORMS = ["canvas", "moodle", "gradescope"]
 
 
 class StoredGrading:
-    """A grading of version 2.0, renamed to `out`, and the results that 2.0 gave for it."""
+    """A grading of version 2.0 or later, renamed to `out`, and the results that its release gave for it."""
 
     def __init__(self, course: SmallCourse, name: str) -> None:
         Path(name).rename("out")
@@ -266,14 +272,14 @@ class StoredGrading:
             Path("out", output).unlink(missing_ok=True)
 
     def check_unchanged(self) -> None:
-        """Compare the folder with the one that 2.0 left. Tables may have gained columns, and notes other words.
+        """Compare the folder with the one that its release left. Tables may have gained columns, and notes other words.
 
         Ned's grade, which 2.0 has kept without an answer, is a question now.
         """
         self.course.run("return", "out")
         for file, old_rows in self._tables.items():
             for old, new in zip(old_rows, read_table(file), strict=True):
-                if "Ned" in old.get("names", ""):
+                if "Ned" in old.get("names", "") and old["kept"]:
                     assert new["withheld"].startswith("the gradebook has 95, and"), new
                     old |= {"score": "", "kept": "", "withheld": new["withheld"]}
                 for column in old.keys() - {"look at", "withheld"}:
@@ -282,13 +288,14 @@ class StoredGrading:
         stored = len(self._decisions)
         assert read_decisions()[:stored] == self._decisions
         assert all(each["reason"] == "converted from version 2.0" for each in read_decisions()[stored:])
-        origin = f"/tmp/release/terms/{Path.cwd().name}/"  # the page names a correction by the path that it had
-        shown = [
-            [student, re.sub(r" \(ended: line .*", "", text.replace(origin, ""))]
-            for student, text in self.course.decisions()
-        ]
-        assert shown[:stored] == self.expected["decisions"]
+        origin = r"/tmp/release/\S+/(?=mail/)"  # the page names a correction by the path that it had
+        shown = [(student, re.sub(origin, "", text)) for student, text in self.course.decisions()]
+        assert without_ends(shown[:stored]) == without_ends(self.expected["decisions"])
         assert list_runs() == self._runs
+
+
+def without_ends(decisions) -> list[tuple[str, str]]:
+    return [(student, re.sub(r" \(ended: line .*", "", text)) for student, text in decisions]
 
 
 def read_table(name: str) -> list[dict[str, str]]:
@@ -305,14 +312,14 @@ def list_runs() -> set[Path]:
     return set(Path("out/trials").glob("*/*/*/0*"))
 
 
-@pytest.fixture
-def of_4c39d745(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]):
-    """A function that unpacks a folder of the archive, enters it, and opens one of its gradings."""
+@pytest.fixture(params=["4c39d745", "5f911ddb"])
+def open_grading(request, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]):
+    """A function that unpacks a folder of a release's archive, enters it, and opens one of its gradings."""
     course = SmallCourse(tmp_path, monkeypatch, capsys)
     monkeypatch.setattr(settings, "collect", lambda grading: dict.fromkeys(TESTS, "2A"))
 
     def enter(folder: str, grading: str = "out") -> StoredGrading:
-        unpack("4c39d745", tmp_path, folder)
+        unpack(request.param, tmp_path, folder)
         monkeypatch.chdir(tmp_path / folder)
         return StoredGrading(course, grading)
 
@@ -322,15 +329,15 @@ def of_4c39d745(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.
 
 @pytest.mark.parametrize("platform", PLATFORMS)
 @pytest.mark.parametrize("command", ["return out", "grade two/* --out out --policy policy.toml --roster class2.csv"])
-def test_term_keeps_its_scores_its_decisions_and_its_upload(of_4c39d745, platform: str, command: str) -> None:
-    stored = of_4c39d745(f"terms/{platform}")
+def test_term_keeps_its_scores_its_decisions_and_its_upload(open_grading, platform: str, command: str) -> None:
+    stored = open_grading(f"terms/{platform}")
     stored.course.follow(command)
     stored.check_unchanged()
 
 
 @pytest.mark.parametrize("platform", PLATFORMS)
-def test_open_question_of_a_term_is_answered_with_the_stored_score(of_4c39d745, platform: str) -> None:
-    stored = of_4c39d745(f"terms/{platform}")
+def test_open_question_of_a_term_is_answered_with_the_stored_score(open_grading, platform: str) -> None:
+    stored = open_grading(f"terms/{platform}")
     stored.course.run("accept", "out", "Dan Roe")
     stored.course.run("keep", "out", "Ned")
     rows = read_table("grades.csv")
@@ -351,8 +358,18 @@ def test_open_question_of_a_term_is_answered_with_the_stored_score(of_4c39d745, 
         ("hunt", "grade subs/* --out out --policy hunt.toml"),
     ],
 )
-def test_broken_rule_and_failed_hunt_keep_their_cost(of_4c39d745, grading: str, command: str) -> None:
-    stored = of_4c39d745("policies", grading)
+def test_broken_rule_and_failed_hunt_keep_their_cost(open_grading, grading: str, command: str) -> None:
+    stored = open_grading("policies", grading)
     stored.course.follow(command)
     stored.check_unchanged()
     assert stored.course.scores() == stored.expected["scores"]
+
+
+@pytest.mark.parametrize("open_grading", ["5f911ddb"], indirect=True)
+def test_two_uploads_without_a_newer_list_lose_no_score(open_grading) -> None:
+    stored = open_grading("two-uploads")
+    stored.check_unchanged()
+    assert stored.course.scores() == stored.expected["scores"]
+    rows = stored.course.upload()
+    assert len(rows) == len(stored.expected["scores"])
+    assert (rows["Bos, Ada"], rows["Kim, Eve"]) == ("80", "100")  # from the first upload, and from the second
