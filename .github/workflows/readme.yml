@@ -1,4 +1,4 @@
-# Runs the README's commands, the linter and the type checker. `.ci/run` checks much more.
+# Runs the README's commands, the linters and the type checker. `.ci/run` checks much more.
 name: README
 
 on:
@@ -14,21 +14,25 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
+      - uses: actions/setup-node@v7
+        with:
+          node-version-file: .node-version
       - run: python -m pip install -c .ci/constraints.txt -e ".[dev]"
       - run: ruff check .
       - run: ruff format --check .
+      - run: .ci/biome
       - run: mypy
 
   linux:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: Allow user namespaces, which Chromium's sandbox needs
@@ -49,8 +53,8 @@ jobs:
     runs-on: ${{ matrix.os }}
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - run: python -m pip install -e .

@@ -121,6 +121,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", "drawn: a case of the level release that --sample has chosen")
+    # Hypothesis asks the garbage collector who holds its generator, and the collector does not see `_frozen_objects`.
+    config.addinivalue_line("filterwarnings", "ignore:It looks like `register_random` was passed an object")
     level = config.stash[LEVEL] = config.option.markexpr
     config.option.markexpr = LEVELS.get(level, level)
     if _is_sampled(config):

@@ -10,8 +10,8 @@ jobs:
     runs-on: ubuntu-24.04 # a fixed image, which does not change during a course
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "@PYTHON@"
       - run: python -m pip install -q -e .
