@@ -16,7 +16,7 @@ from labrun.explain import Explanation, explain
 from labrun.explain.stored_form import store_causes
 from labrun.installation.description import Lab
 from labrun.installation.labs import LABS
-from labrun.record import COSTLY, cause_of, message_of
+from labrun.record import COSTLY, PaperRules, cause_of, message_of
 from labrun.report.sentences import short_ids
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
@@ -110,6 +110,7 @@ def diagnose(
     if_passed: bool = True,
     recorded: bool = True,
     defined_in: tuple[Lab, Path] | None = None,
+    paper: PaperRules = "warn",
 ) -> Diagnosed:
     """Run a test on a Raft or a service in virtual time, and look for causes; with `if_passed`, even if it passes.
 
@@ -120,7 +121,7 @@ def diagnose(
     own = lab.subject if is_service(path) else lab.pieces[0]
     found = Solutions.of(*(locate.find(str(path) if p == own else p.default, HOME, p) for p in lab.pieces))
     with warnings.catch_warnings(record=True, action="always") as seen:
-        result = run_trial(TrialSettings(found, file, test, seed, keep_journal=True, paper="warn"))
+        result = run_trial(TrialSettings(found, file, test, seed, keep_journal=True, paper=paper))
     error = result.error
     message = "" if error is None else message_of(error) or repr(error)
     if result.journal is None or not (message or if_passed):

@@ -2,12 +2,10 @@
 
 import re
 import sys
-from types import SimpleNamespace
 
 import pytest
 
 from screens import STORED, Failure
-from tools.bench_reports.pairs import draw_pairs, print_losses
 from tools.bench_reports.times import STAGES, print_times, run_timed
 
 pytestmark = pytest.mark.release
@@ -24,12 +22,3 @@ def test_each_stage_of_a_failure_is_timed():
 def test_failure_gets_a_row_with_its_ratio(capsys):
     print_times({"spawn": FAILURE}, [sys.executable], None)
     assert re.search(r"\nspawn( +\d+\.\d){6} .*\nmedian ratio", capsys.readouterr().out)
-
-
-def test_failure_gets_a_second_mistake_and_a_row(tmp_path, capsys):
-    pool = SimpleNamespace(map=map, imap=map)
-    draw_pairs([STORED / "raft-GetState.txt"], tmp_path / "second", 1, pool)
-    (file,) = (tmp_path / "second").iterdir()
-    assert len(Failure.read(file).hunks) == 2
-    print_losses([file], None, pool)
-    assert re.search(r"\nall +1 +1 +1 +0\nlost their function: none", capsys.readouterr().out)

@@ -7,7 +7,8 @@ from fnmatch import fnmatchcase
 import pytest
 
 from conftest import REPOSITORY, needs_fork
-from tools.mutation.changes import find_changes, functions
+from support.code_changes import find_changes, functions
+from support.paths import copy_sources
 from tools.verdict_mutants import runs
 from tools.verdict_mutants.__main__ import parse_arguments, summary, try_mutants
 from tools.verdict_mutants.subjects import SUBJECTS, Code, Mutant, draw
@@ -72,9 +73,10 @@ def test_tests_are_named_relative_to_the_project_so_that_the_copy_runs_its_own(t
 @needs_fork
 def test_mutant_meets_only_the_passing_tests_that_reach_it(tmp_path, monkeypatch) -> None:
     project = tmp_path / "project"
-    tools = "tests/harness/tools"
-    for tool in ("mutation", "verdict_mutants"):
-        shutil.copytree(REPOSITORY / tools / tool, project / tools / tool)
+    harness = "tests/harness"
+    for folder in ("tools/verdict_mutants", "support"):
+        copy_sources(REPOSITORY / harness / folder, project / harness / folder)
+    shutil.copy(REPOSITORY / harness / "tools/__init__.py", project / harness / "tools")
     (project / "scoring.py").write_text(CODE)
     (project / "test_scoring.py").write_text(TESTS)
     monkeypatch.setenv("PYTEST_ADDOPTS", "-p no:hypothesispytest")

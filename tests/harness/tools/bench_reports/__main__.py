@@ -2,10 +2,9 @@
 
     python -m tests.harness.tools.bench_reports FOLDER
     python -m tests.harness.tools.bench_reports FOLDER --times [--only PATTERN]
-    python -m tests.harness.tools.bench_reports FOLDER --second
     python -m tests.harness.tools.bench_reports FOLDER --without-each
 
-The first run mutates random statements (mutation/changes.py) until enough mutants fail one of their lab's faster
+The first run mutates random statements (support/code_changes.py) until enough mutants fail one of their lab's faster
 tests, and stores each failure in FOLDER. Later runs replay the stored failures, optionally with another version of
 the lab.
 
@@ -15,13 +14,6 @@ statement is replaced with `pass`.
 
 With --times, the tool instead divides the CPU time of each stored failure by that of the same test without the mistake.
 A service runs on the Raft that --raft names, as a student's service runs on her own. --python adds a second version.
-
-With --second, the tool plants a second mistake beside each stored one. It counts the pairs that lose their function:
-the screen names the first mistake's function when that mistake is alone, but not with both. The second mistake is
-quiet: alone, it passes the failure's command, although --inspect reports it in that run. It lies in another function
-of the plain Raft, on which a service then runs, too. With both mistakes, the test must fail with the same message,
-numbers aside. A failure for which no second mistake fits gets no pair. The first run draws the pairs with --seed and
-stores them in FOLDER/second; later runs replay them.
 
 With --without-each, the tool explains each failure again with one detector or heuristic switched off. It counts the
 screens that change, and those that lose or gain the mutated function or line.
@@ -42,11 +34,10 @@ from typing import NamedTuple
 
 from labrun.report.trials_table import table
 from screens import HARNESS, Failure
+from support.code_changes import find_changes
 
-from ..mutation.changes import find_changes
 from .ablation import print_table, screens_without_each
 from .mutants import Score, first_failure, hunk_of, repeat, score
-from .pairs import draw_pairs, print_losses
 from .times import print_times
 
 
@@ -114,7 +105,6 @@ def main() -> None:
     parser.add_argument("--seed", type=int, default=1, help="seed for choosing the mutations (default: 1)")
     parser.add_argument("--only", default="*", metavar="PATTERN", help="names of the stored failures (default: *)")
     parser.add_argument("--times", action="store_true", help="measure CPU times, and not where the screens lead")
-    parser.add_argument("--second", action="store_true", help="count how often a second mistake hides the first")
     parser.add_argument("--without-each", action="store_true", help="count what each detector and heuristic adds")
     parser.add_argument("--screens", type=Path, metavar="FOLDER", help="with --times: keep each last screen there")
     parser.add_argument("-n", type=int, help="number of processes (default: one for each core)")
@@ -133,13 +123,6 @@ def main() -> None:
     if options.without_each:
         with multiprocessing.Pool(options.n) as pool:
             print_table(zip(files, pool.imap(screens_without_each, files), strict=True))
-        return
-    if options.second:
-        pairs = options.folder / "second"
-        with multiprocessing.Pool(options.n) as pool:
-            if not pairs.exists():
-                draw_pairs(sorted(options.folder.glob("*.txt")), pairs, options.seed, pool)
-            print_losses(sorted(pairs.glob(f"{options.only}.txt")), options.python, pool)
         return
 
     by_piece, by_kind = defaultdict(list), defaultdict(list)

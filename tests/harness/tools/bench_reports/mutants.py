@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from screens import Failure, Hunk
-
-from ..mutation.changes import functions
+from support.code_changes import functions
 
 MAX_SECONDS = 25  # for one run. A few changes flood the network, and take minutes
 
@@ -31,7 +30,7 @@ def hunk_of(file: str, before: str, after: str) -> Hunk:
         context += 1
 
 
-def run_briefly(failure: Failure, python: str | None = None, plugin: str = "") -> Failure:
+def run_briefly(failure: Failure, python: str | None = None) -> Failure:
     """Run a failure. After MAX_SECONDS, return it without a screen."""
 
     def give_up(*_: object) -> None:
@@ -40,7 +39,7 @@ def run_briefly(failure: Failure, python: str | None = None, plugin: str = "") -
     signal.signal(signal.SIGALRM, give_up)
     signal.alarm(MAX_SECONDS)
     try:
-        return failure.run(python, plugin)
+        return failure.run(python)
     except TimeoutError:
         return replace(failure, screen="")
     finally:

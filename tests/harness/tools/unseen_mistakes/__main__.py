@@ -13,8 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
-from ..mutation.hunting import Hunted, hunt
 from . import FOLDER, Mistake, mistakes_in
+from .hunting import Hunted, hunt
 
 
 def hunt_for(mistake: Mistake, options: argparse.Namespace) -> Hunted:

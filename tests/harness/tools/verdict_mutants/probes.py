@@ -7,7 +7,7 @@ import ast
 from collections.abc import Container, Iterator
 from pathlib import Path
 
-from ..mutation.changes import add_probes
+from support.code_changes import add_probes
 
 TEST_VARIABLE = "REACHING_TEST"  # of the environment. A test's own pytest would overwrite PYTEST_CURRENT_TEST
 

@@ -7,7 +7,7 @@ from pathlib import Path
 from random import Random
 from typing import NamedTuple
 
-from ..mutation.changes import Change, find_changes
+from support.code_changes import Change, find_changes
 
 
 class Code(NamedTuple):
