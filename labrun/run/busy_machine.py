@@ -42,7 +42,7 @@ TOLERANCE_BY_KIND: dict[FailureKind, Tolerance] = {
     "no agreement": Tolerance(1.5, 12.0),
     "too slow": Tolerance(0.25, TIME_LIMIT),  # a mean over the whole test
 }
-"""The first two checks try again for seconds, and so outlast an election. The tool bench_stalls measures this."""
+"""The first two checks try again for seconds, and so outlast an election."""
 
 
 class TooBusy(LabFailure):

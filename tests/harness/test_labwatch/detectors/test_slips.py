@@ -109,7 +109,7 @@ def test_code_with_a_purpose_is_no_slip(body, tmp_path):
 
 
 def test_no_correct_solution_has_a_slip():
-    folders = [SOLUTIONS / name for name in ("plain", "right", "styles", "service_styles", "shard_styles")]
+    folders = [SOLUTIONS / name for name in ("right", "styles", "service_styles", "shard_styles")]
     files = [file for folder in folders for file in folder.glob("*.py")]
     services = [
         *(HOME / name for name in ("kvraft", "shardctrler", "shardkv")),

@@ -1,1 +1,0 @@
-../broken/_plain.py
