@@ -4,7 +4,7 @@ import pytest
 
 from support.changes import PLAIN
 from support.raft_hunts import ONLY_WALKS
-from tools.repeat_walks import compare
+from test_labrun.hunt.repeated_walks import compare
 
 TRAPS = {
     "lab 2": "adds-up-successes",
@@ -18,7 +18,7 @@ TRAPS = {
 @pytest.mark.parametrize("lab_name", TRAPS)
 @pytest.mark.parametrize("with_stalls", [True, False], ids=["with stalls", "without stalls"])
 def test_new_processes_give_the_journal_of_the_search(lab_name, with_stalls):
-    assert compare(TRAPS[lab_name], range(1, 30), with_stalls=with_stalls) == [[]]
+    assert compare(TRAPS[lab_name], range(1, 30), with_stalls=with_stalls) == []
 
 
 FAILS_ONCE = """

@@ -1,35 +1,23 @@
-"""Check that the printed commands of failing walks repeat them, event by event.
+"""Compare the journal of a failing walk with the journals of its reruns in new processes.
 
-    python -m tests.harness.tools.repeat_walks --walks 200
-
-The tool plants the mistakes of `traps`, and draws walks until one fails. For each such walk, it compares two pairs of
-journals: that of the search with that of the saved test, and that of a hunt's report with that of its printed command.
-All but the search run in new processes. The exit status is 1 if any pair differs.
+There are two pairs of journals: the search and the saved test, and a hunt's report and its printed command.
 """
 
-import argparse
 import itertools
-import json
 import shlex
 import subprocess
 import sys
 import tempfile
-from collections import Counter
 from collections.abc import Iterator
-from concurrent.futures import ProcessPoolExecutor
 from pathlib import Path
-from random import Random
 
 from labrun.hunt.execute import Outcome, Target, execute
 from labrun.hunt.printing import as_test
 from labrun.record import Record, from_line
 from labrun.run.hiding import no_output
+from tools.traps.finding import target_for
+from tools.traps.measuring import PLANTED
 
-from .traps.finding import target_for
-from .traps.measuring import PLANTED
-
-MAX_SEEDS, MAX_WALKS = 20, 4  # for one mistake
-LABS = {"2": 5, "3": 2, "4": 1}  # with their weights: the later ones take longer
 MAX_WORK = 60_000  # scheduling events of a walk. Recording and drawing a longer one three times takes half a minute
 HASTY = "import labrun.hunt.search\nlabrun.hunt.search.MAX_SHRINK_RUNS = 4\n"  # a plugin
 
@@ -87,45 +75,11 @@ def _failure_of(folder: Path, *arguments: str) -> tuple[Record | None, list[str]
     return record, (report / record.journal).read_text("utf-8").splitlines()[1:] if record else []
 
 
-def compare(name: str, seeds: range, *, with_stalls: bool, most: int = 1) -> list[list[str]]:
-    """Return the differences for each of the first walks that find a trap."""
-    planted = PLANTED[name]
+def compare(trap: str, seeds: range, *, with_stalls: bool) -> list[str]:
+    """Return the differences for the first walk that finds a trap. One of the seeds must give such a walk."""
+    planted = PLANTED[trap]
     with tempfile.TemporaryDirectory() as folder:
         target = target_for(planted.part, next(iter(planted.designs.values()))(Path(folder)))
-        outcomes = itertools.islice(failing_walks(target, seeds, with_stalls=with_stalls), most)
-        return [differences(target, outcome, Path(folder)) for outcome in outcomes]
-
-
-def _attempt(seed: int) -> tuple[str, bool, list[list[str]]]:
-    rng = Random(seed)
-    (lab,) = rng.choices(list(LABS), list(LABS.values()))
-    name = rng.choice([name for name, planted in PLANTED.items() if planted.part.startswith(lab)])
-    with_stalls = rng.random() < 0.5
-    seeds = range(MAX_SEEDS * seed, MAX_SEEDS * (seed + 1))
-    return name, with_stalls, compare(name, seeds, with_stalls=with_stalls, most=MAX_WALKS)
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--walks", type=int, default=20, help="the number of failing walks (default: 20)")
-    parser.add_argument("--seed", type=int, default=1, help="the first seed (default: 1)")
-    parser.add_argument("-n", type=int, default=2, help="the number of processes (default: 2)")
-    options = parser.parse_args()
-    walks: Counter[str] = Counter()
-    unequal = 0
-    with ProcessPoolExecutor(options.n) as pool:
-        attempts = pool.map(_attempt, itertools.count(options.seed), buffersize=4 * options.n)
-        failing = ((name, stalls, found) for name, stalls, of_walks in attempts for found in of_walks)
-        for name, with_stalls, found in itertools.islice(failing, options.walks):
-            kind = f"lab {PLANTED[name].part[0]}, {'with' if with_stalls else 'without'} stalls"
-            walks[kind] += 1
-            unequal += bool(found)
-            print("DIFFERS" if found else "repeats", f"{name}, {kind}", *found, flush=True)
-        pool.shutdown(cancel_futures=True)
-    print(json.dumps(dict(sorted(walks.items())), indent=2))
-    print(f"{walks.total() - unequal} of {walks.total()} failing walks repeat")
-    return bool(unequal)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+        outcome = next(failing_walks(target, seeds, with_stalls=with_stalls), None)
+        assert outcome, f"no walk finds {trap}"
+        return differences(target, outcome, Path(folder))
