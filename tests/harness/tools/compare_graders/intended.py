@@ -24,48 +24,8 @@ class Intended(NamedTuple):
         return bool(re.search(self.detail, difference.detail) and is_in_setting)
 
 
-LOWER = "a score below the one in an unconfirmed upload is always a question"
-
-INTENDED = [
-    Intended((2, 1), Kind.ACCEPTED, "^`labgrade undo ", "`undo` takes back an upload"),
-    Intended((2, 1), Kind.ACCEPTED, "^`labgrade accept out --lateness`", "`accept --lateness` answers for the class"),
-    Intended((2, 1), Kind.ROW_GONE, "an earlier upload had that score", "an upload repeats no row of an earlier one"),
-    Intended(
-        (2, 1),
-        Kind.QUESTION_NEW,
-        "^a conflicting grade$",
-        "a grade that a colleague or Canvas's late policy has changed is never kept without an answer",
-        setting="^Canvas|own grade for {student}",
-    ),
-    Intended(
-        (2, 1),
-        Kind.ROW_NEW,
-        "an earlier upload had that score",
-        "the staff answers the question about Canvas's deduction with `accept`",
-        setting="^Canvas.*accept for {student}",
-    ),
-    Intended(
-        (2, 1),
-        Kind.QUESTION_GONE,
-        "^a conflicting grade$",
-        "`accept` holds for its grade and its score, also if a newer list comes before its upload",
-        setting="accept for {student}",
-        ends_comparison=True,
-    ),
-    Intended((2, 1), Kind.QUESTION_NEW, "^a lower score$", LOWER),
-    Intended((2, 1), Kind.QUESTION_GONE, "^a conflicting grade, replaced by a lower score$", LOWER),
-    Intended((2, 1), Kind.ACCEPTED, "^`labgrade accept .*: nothing to accept$", LOWER, "accept for {student}"),
-    Intended(
-        (2, 1), Kind.QUESTION_NEW, "^a deadline that nobody", "a `due` that nobody has met is a question", ", due"
-    ),
-    Intended(
-        (2, 1),
-        Kind.QUESTION_GONE,
-        "replaced by (a deadline that nobody|changed files)",
-        "the staff sees only the first question about a submission",
-    ),
-    Intended((2, 1), Kind.QUESTION_NEW, "^changed files$", "files without a new attempt may be an edit", "^Moodle"),
-]
+INTENDED: list[Intended] = []
+"""The differences from the last release. Empty this list after each release."""
 
 
 def intended_between(old: tuple[int, ...], new: tuple[int, ...]) -> list[Intended]:
