@@ -1,5 +1,8 @@
 """Make a broken or unusual solution from a correct one."""
 
+import re
+import shutil
+import subprocess
 import textwrap
 from collections.abc import Mapping
 from pathlib import Path
@@ -87,6 +90,28 @@ def write_service(folder: Path, package: str, edits: Mapping[str, str]) -> Path:
     for name, source in zip(names, changed(joined, edits).split("\0"), strict=True):
         (folder / name).write_text(source)
     return folder / "server.py"
+
+
+def write_patched(diff: Path, folder: Path) -> Path:
+    """Apply a diff in a folder, and return the path of the solution there for its lab's option.
+
+    Each line `Base: PATH` above the diff names a file or a folder in SOLUTIONS, whose modules are copied first.
+    """
+    folder.mkdir(exist_ok=True)
+    for name in re.findall(r"^Base: (.+)", diff.read_text("utf-8"), re.MULTILINE):
+        base = SOLUTIONS / name
+        for file in base.glob("[!_]*.py") if base.is_dir() else [base]:
+            shutil.copy(file, folder)
+    subprocess.run(["git", "apply", "-p1", diff], cwd=folder, check=True)
+    return solution_in(folder)
+
+
+def solution_in(folder: Path) -> Path:
+    """Return a service's folder itself, or the only file of a Raft."""
+    if (folder / "server.py").exists():
+        return folder
+    (file,) = folder.glob("*.py")
+    return file
 
 
 def edit(file: Path | str, old: str, new: str) -> None:

@@ -12,6 +12,7 @@ from labrun.installation.labs import lab_of_part
 from labrun.labs.raft.harness.snapshot_arrival import SNAPSHOT
 from labrun.labs.raft.scenarios.snapshot_arrivals import ARRIVALS
 from labrun.run.stalls import StallLine
+from support.changes import write_patched
 from support.paths import SOLUTIONS
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
@@ -112,9 +113,11 @@ def test_mistake_is_found_with_each_seed(name, tmp_path):
 
 
 @pytest.mark.release
-@pytest.mark.parametrize("raft", sorted((SOLUTIONS / "unusual_logs").glob("*.py"), reverse=True), ids=lambda f: f.stem)
-def test_unusual_log_passes_the_sweeps(raft):
-    target = finding.target_for("2D", raft)
+@pytest.mark.parametrize(
+    "diff", sorted((SOLUTIONS / "unusual_logs").glob("*.diff"), reverse=True), ids=lambda f: f.stem
+)
+def test_unusual_log_passes_the_sweeps(diff, tmp_path):
+    target = finding.target_for("2D", write_patched(diff, tmp_path))
     assert [finding.run(target, sweep, 1).finding for sweep in SWEEPS] == [""] * len(SWEEPS)
 
 

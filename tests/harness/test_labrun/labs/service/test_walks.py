@@ -20,7 +20,7 @@ from labrun.labs.service.stand_in.probe import FoundExtras
 from labrun.run.hiding import no_output
 from labrun.solution import pinned_files
 from labwatch import journal as j
-from support.changes import PLAIN, changed
+from support.changes import PLAIN, changed, write_patched
 from support.paths import SOLUTIONS, STYLES
 from support.virtual_trials import run_or_raise
 from test_labrun.labs.service.written_walks import PLAIN_SERVICE, edited, reason_for_own_raft, run_walk, walk_of
@@ -245,17 +245,19 @@ def test_clocks_do_not_jump_if_voters_protect_their_leader(edits, tmp_path):
     ("part", "service"),
     [
         ("3A", SOLUTIONS / "service_styles/one_condition.py"),  # its clerk's threads may stall with a reply
-        ("3B", UNUSUAL / "clerk_checked_reads"),
-        ("3B", UNUSUAL / "check_quorum"),
+        ("3B", UNUSUAL / "clerk_checked_reads.diff"),
+        ("3B", UNUSUAL / "check_quorum.diff"),
         ("4A", UNUSUAL / "parked_broadcast"),
-        ("4B", UNUSUAL / "expiring_results"),
-        ("4B", UNUSUAL / "hidden_noop"),
+        ("4B", UNUSUAL / "expiring_results.diff"),
+        ("4B", UNUSUAL / "hidden_noop.diff"),
         ("4A", SOLUTIONS / "plain_shards/shardctrler"),
         ("4B", SOLUTIONS / "plain_shards/shardkv"),
     ],
     ids=lambda value: getattr(value, "stem", value),
 )
-def test_correct_service_passes_walks_and_the_sweep_of_stalls(part, service):
+def test_correct_service_passes_walks_and_the_sweep_of_stalls(part, service, tmp_path):
+    if service.suffix == ".diff":
+        service = write_patched(service, tmp_path / service.stem)
     target = target_for(part, service)
     hunt = Hunt(target, 1, Amount(scenarios=10))
     with no_output():
