@@ -1,6 +1,10 @@
-"""A failure of a changed solution, with the last screen that a student sees of it at 80 by 24.
+"""Failures of changed solutions, each with the last screen that a student sees of it at 80 by 24.
 
-Its file has the solution's path, the changes, the command and the screen:
+    verbatim/         one failure for each layout of a report, with its screen word for word
+    summaries/        the other failures, each with a summary of where its screen leads (summary.py)
+    slow_summaries/   the same for failures that take a second or more, and so run before a release
+
+A file has the solution's path, the changes, the command, and the screen or its summary:
 
     tools/correct_rafts/plain_raft.py
     @@ plain_raft.py
@@ -32,6 +36,7 @@ from support.fork_server import run_module
 
 HARNESS = Path(__file__).parents[1]
 STORED = Path(__file__).parent
+VERBATIM = STORED / "verbatim"
 ENVIRONMENT = {"COLUMNS": "80", "LINES": "24", "PYTEST_PLUGINS": "keep_kind"}
 
 KEEP_KIND = """
@@ -40,9 +45,10 @@ import json, pathlib
 def pytest_runtest_logreport(report):
     if report.failed and hasattr(report, "lab") and not pathlib.Path("kind.json").exists():
         causes = [each.kind for each in getattr(report.lab, "all_findings", ()) if each.found_by == "diagnosis"]
-        pathlib.Path("kind.json").write_text(json.dumps(causes[0] if causes else ""))
+        kinds = filter(None, [*causes, report.lab.failure_kind, report.lab.cause])
+        pathlib.Path("kind.json").write_text(json.dumps(next(kinds)))
 """
-"""A plugin that keeps the kind of the first likely cause, which the screen does not name."""
+"""A plugin that keeps the kind of the first likely cause, or else of the failure. The screen does not name it."""
 
 
 class Hunk(NamedTuple):
@@ -62,7 +68,7 @@ class Failure:
     hunks: tuple[Hunk, ...]
     command: str
     screen: str = ""  # empty if no test has failed
-    kind: str = ""  # of the first likely cause; it is not stored
+    kind: str = ""  # see KEEP_KIND
 
     @classmethod
     def read(cls, file: Path) -> Failure:
@@ -87,6 +93,9 @@ class Failure:
             assert sources[hunk.file].count(old) == 1, f"{hunk.file} must have these lines once:{old}"
             sources[hunk.file] = sources[hunk.file].replace(old, f"\n{hunk.without('-')}")
         return sources
+
+    def with_seed(self, seed: int) -> Failure:
+        return replace(self, command=f"{self.command} --seed={seed}")  # pytest takes an option's last value
 
     def run(self, python: str | None = None, plugin: str = "") -> Failure:
         """Return the failure with today's screen.

@@ -164,8 +164,8 @@ def test_documented_names_and_options_exist() -> None:
             pkgutil.resolve_name(name)
 
     known = {*options.OPTIONS, "--junitxml"}
-    tools = [f"tests/harness/tools/{tool}/__main__.py" for tool in ("mutation", "bench_reports")]
-    for file in ("labgrade/commands/options.py", *tools, ".ci/run"):
+    for_contributors = "tests/harness/tools/bench_reports/__main__.py", "tests/harness/conftest.py", ".ci/run"
+    for file in ("labgrade/commands/options.py", *for_contributors):
         known.update(re.findall(r"--[a-z-]+", (REPOSITORY / file).read_text()))
     known.update(re.findall(r"--[a-z-]+", run_module("pytest", "--help", cwd=REPOSITORY).stdout))
     assert set(re.findall(r"`(?:pytest [^`]*)?(--[a-z-]+)", text)) <= known

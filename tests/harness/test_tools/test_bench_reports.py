@@ -5,12 +5,12 @@ import sys
 
 import pytest
 
-from screens import STORED, Failure
+from screens import VERBATIM, Failure
 from tools.bench_reports.times import STAGES, print_times, run_timed
 
 pytestmark = pytest.mark.release
 
-FAILURE = Failure.read(STORED / "raft-spawn.txt")
+FAILURE = Failure.read(VERBATIM / "raft-Start.txt")
 
 
 def test_each_stage_of_a_failure_is_timed():

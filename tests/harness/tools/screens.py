@@ -1,26 +1,39 @@
-"""Regenerate the expected final screens of the failure reports in tests/harness/screens/.
+"""Regenerate the expected screens and summaries of the failure reports in tests/harness/screens/.
 
     python -m tests.harness.tools.screens [FILE ...]
 
-Review the result with `git diff`. To add a failure, create its file without the screen, and run this tool.
-screens/__init__.py describes the file format.
+The tool lists what each report has lost. Review the rest with `git diff`. To add a failure, create its file up to the
+command, and run this tool. screens/__init__.py describes the folders and the file format.
 """
 
 import argparse
 from concurrent.futures import ProcessPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
-from screens import STORED, Failure
+from screens import STORED, VERBATIM, Failure
+from screens.summary import Summary, closest_summary
 
 
-def rewrite(file: Path) -> str:
-    """Store the screen of today, and return a line for the user if it differs."""
+def rewrite(file: Path) -> list[str]:
+    """Store today's screen or summary, and return lines for the user if it differs."""
     before = Failure.read(file)
-    after = before.run()
+    if file.resolve().parent == VERBATIM.resolve():
+        after = before.run()
+        if not after.screen:
+            return [f"no test fails, so choose another seed: {file.name}"]
+        losses = Summary.of(after).lacks(Summary.of(replace(before, kind=after.kind)))  # a screen stores no kind
+    else:
+        expected = Summary.parse(before.screen)
+        found = closest_summary(before, expected)
+        if found is None:
+            return [f"no test fails with any seed: {file.name}"]
+        after = replace(before, screen="".join(f"{row}\n" for row in found.rows()))
+        losses = found.lacks(expected)
+    if after.screen == before.screen:
+        return []
     after.write(file)
-    if not after.screen:
-        return f"no test fails: {file.name}"
-    return f"changed: {file.name}" if after.screen != before.screen else ""
+    return [f"changed: {file.name}", *(f"    LOST {row}" for row in losses)]
 
 
 def main() -> None:
@@ -29,17 +42,17 @@ def main() -> None:
         "files",
         nargs="*",
         type=Path,
-        default=sorted(STORED.glob("*.txt")),
+        default=sorted(STORED.glob("*/*.txt")),
         metavar="FILE",
-        help="the screens to regenerate (default: all)",
+        help="the failures to regenerate (default: all)",
     )
     files = parser.parse_args().files
     for file in files:
         if not file.is_file():
             parser.error(f"there is no file {file}")
     with ProcessPoolExecutor() as pool:
-        for line in filter(None, pool.map(rewrite, files)):
-            print(line, flush=True)
+        for lines in filter(None, pool.map(rewrite, files)):
+            print(*lines, sep="\n", flush=True)
 
 
 if __name__ == "__main__":

@@ -130,7 +130,7 @@ def main() -> None:
         for file, failure in zip(files, pool.imap(partial(repeat, python=options.python), files), strict=True):
             if failure.screen:
                 by_piece[file.stem.partition("-")[0]].append(score(failure))
-                by_kind[f"first cause: {failure.kind or 'none'}"].append(score(failure))
+                by_kind[f"finding: {failure.kind}"].append(score(failure))
     rows = [
         ["", "failures", "function named", "line shown"],
         *(row_of(kind, scores) for kind, scores in sorted(by_kind.items(), key=lambda pair: -len(pair[1]))),

@@ -36,10 +36,6 @@ def print_table(results: Iterable[tuple[Path, dict[str, str]]]) -> None:
     counts: dict[str, Counter[str]] = defaultdict(Counter)
     for file, screens in results:
         failure = Failure.read(file)
-        edits = tuple(hunk for hunk in failure.hunks if hunk.without("+"))  # and no new files
-        failure = replace(failure, hunks=edits)
-        if not edits:  # its solution is broken as it is, so no line is known to be wrong
-            continue
         points = {name: sum(score(replace(failure, screen=screen))) for name, screen in screens.items()}
         for name in screens.keys() - {""}:
             changes, gain = screens[name] != screens[""], points[""] - points[name]

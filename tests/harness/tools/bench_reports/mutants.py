@@ -1,6 +1,5 @@
 """Run a solution with a planted mistake, and score its final screen."""
 
-import ast
 import difflib
 import re
 import signal
@@ -9,7 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from screens import Failure, Hunk
-from support.code_changes import functions
+from screens.summary import Summary
 
 MAX_SECONDS = 25  # for one run. A few changes flood the network, and take minutes
 
@@ -53,31 +52,10 @@ def repeat(file: Path, python: str | None) -> Failure:
     return failure
 
 
-def changed_lines(hunk: Hunk, source: str) -> dict[int, str]:
-    """Return the lines that a hunk adds, by their numbers in the changed source."""
-    first = source[: source.index(f"\n{hunk.without('-')}")].count("\n") + 2
-    new_rows = (row for row in hunk.rows if not row.startswith("-"))
-    return {number: row[1:].strip() for number, row in enumerate(new_rows, first) if row.startswith("+")}
-
-
-def changed_function(hunk: Hunk, source: str) -> range:
-    """Return the line numbers of the function that a hunk changes, in the changed source."""
-    first = source[: source.index(f"\n{hunk.without('-')}")].count("\n") + 2
-    line = first + next(n for n, row in enumerate(hunk.rows) if not row.startswith(" "))
-    spans = [range(node.lineno, (node.end_lineno or 0) + 1) for _, node in functions(ast.parse(source))]
-    # A deleted line may have been the last one of its function.
-    return next((span for near in (line, line - 1) for span in spans if near in span), range(line, line + 1))
-
-
 def score(failure: Failure) -> Score:
-    """Score how well the screen leads to the failure's first hunk."""
-    hunk = failure.hunks[0]
-    source = failure.changed_files()[hunk.file]
-    span = changed_function(hunk, source)
-    named = re.findall(rf"\b{re.escape(Path(hunk.file).name)}:(\d+)", failure.screen)
-    quoted = (rf"\b{number} \| +{re.escape(code[:12])}" for number, code in changed_lines(hunk, source).items())
-    shows_line = any(re.search(row, failure.screen) for row in quoted)
-    return Score(shows_line or any(int(number) in span for number in named), shows_line)
+    """Score how well the screen leads to the failure's change."""
+    summary = Summary.of(failure)
+    return Score(bool(summary.functions), bool(summary.lines))
 
 
 def first_failure(change: Failure) -> Failure | None:
