@@ -25,7 +25,6 @@ from pathlib import Path
 from typing import NoReturn
 
 import pytest
-from _pytest.assertion.rewrite import AssertionRewritingHook
 
 PRELOADED = (
     "labrun.run.isolated.judge.run",
@@ -98,8 +97,9 @@ def _preload() -> None:
     os.environ.pop("PYTEST_PLUGINS", None)  # those of the first request
     with tempfile.TemporaryDirectory() as empty:
         pytest.main([empty], [_Preloader()])
-    # The lab's metadata can make all its packages count as plugins. A new process would not have imported them yet.
-    AssertionRewritingHook._warn_already_imported = lambda self, name: None
+    # pytest lists the files of all installed plugins, to rewrite their asserts. They are imported by now.
+    mark_plugins = pytest.Config._mark_plugins_for_rewrite
+    pytest.Config._mark_plugins_for_rewrite = lambda config, hook, disable_autoload: mark_plugins(config, hook, True)
     gc.collect()
     gc.freeze()
 
