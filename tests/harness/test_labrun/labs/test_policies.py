@@ -1,4 +1,4 @@
-"""Tests of the built-in policies: each grades its part, fits into Gradescope's time, and can be named by its part."""
+"""Tests of the built-in policies: each grades its part, and can be named by it. The tool bench_policies times them."""
 
 import json
 import re
@@ -11,7 +11,6 @@ import pytest
 from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.base import policy
-from labgrade.base.container import Container
 from labgrade.base.paths import BUILT_IN_POLICIES
 from labgrade.base.policy import Grading
 from labgrade.base.selection import collect
@@ -36,17 +35,14 @@ def test_built_in_policy_selects_all_required_tests_of_its_part_and_no_others(pa
 
 
 @pytest.mark.parametrize("part", BUILT_IN)
-def test_built_in_policy_is_as_documented_and_fits_a_slow_container(part: str) -> None:
+def test_built_in_policy_is_as_documented(part: str) -> None:
     page = (REPOSITORY / "docs/measurements.md").read_text()
-    ((trials, total),) = re.findall(rf"^\| {part} \|.*\| ([\d to]+) \| (\d+) s \|$", page, re.MULTILINE)
+    (trials,) = re.findall(rf"^\| {part} \|.*\| ([\d to]+) \|$", page, re.MULTILINE)
     grading, parts = read_built_in(part), " or ".join(BUILT_IN[part])
     counts = sorted({grading.trials, *grading.test_trials.values()})
     assert trials == (f"{counts[0]} to {counts[-1]}" if len(counts) > 1 else str(counts[0]))
     expected = Grading(parts=parts, mode="sim", not_run="leave out", harm_cost=0.1)
     assert grading == replace(expected, trials=grading.trials, test_trials=grading.test_trials)
-    processors = 0.5
-    margin = 0.375  # an old machine has half the speed of the page's, and a container may be slower still
-    assert int(total) < Container().seconds_for_trials * processors * margin
 
 
 @pytest.mark.release
