@@ -5,7 +5,7 @@ mapfile -t commands < <(sed -n '/^```sh set-up$/,/^```$/{/^```/!p}' README.md)
 
 install_as_in_readme() { bash -xc "${commands[0]}"; }
 
-run_quick_tests() { bash -xc "${commands[1]} -rfEs ${cache_options[*]@Q}"; }
+run_quick_tests() { bash -xc "${commands[1]} -rfEs --durations 5 ${cache_options[*]@Q}"; }
 
 # as_ordinary_user COMMAND...: run a command without root's rights, which hide faults with permissions and sandboxes.
 as_ordinary_user() {

@@ -2,6 +2,7 @@
 . "$(dirname "$0")/choose_steps.sh"
 cd "$(dirname "$0")/.."
 unset PYTHONDONTWRITEBYTECODE # some containers set it, and then each of the many short runs compiles all modules
+export PIP_COMPILE=0 # most installed modules are never imported
 
 checkout=$PWD
 commit=$(git rev-parse HEAD)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from durations import print_slowest_folders
 from screens import assert_no_internal_error
 from support.fork_server import run_module
 
@@ -145,6 +146,17 @@ def _is_drawn(case: pytest.Item, *, is_first: bool) -> bool:
 
 
 @pytest.hookimpl(wrapper=True)
+def pytest_collection():
+    """Collect without the garbage collector, which would search the thousands of new cases again and again."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
+
+
+@pytest.hookimpl(wrapper=True)
 def pytest_pycollect_makeitem(collector: pytest.Collector):
     """Give a function's cases their levels. This hook gets all of them, whichever of them a command selects."""
     cases = yield
@@ -167,6 +179,11 @@ def pytest_report_teststatus(report: pytest.TestReport):
         category, _, word = status
         return category, f"\n{category}: {report.nodeid}\n", word
     return status
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter, config: pytest.Config) -> None:
+    if config.option.durations is not None:
+        print_slowest_folders(terminalreporter)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

@@ -11,6 +11,7 @@ import collections
 import functools
 import gc
 import importlib
+import inspect
 import json
 import os
 import random
@@ -27,17 +28,25 @@ from typing import NoReturn
 import pytest
 
 PRELOADED = (
-    "labrun.run.isolated.judge.run",
-    "labrun.session.hunts.hunt_items",
-    "labrun.session.items.lab_test_runner",
+    "email.policy",  # for the plugins' names in pytest's header
+    "importlib.metadata._adapters",
+    "labrun.explain.stored_form",
     "labrun.labs.raft.diagnoses",
     "labrun.labs.raft.hunt.parts",
     "labrun.labs.raft.narrator",
     "labrun.labs.raft.rules",
+    "labrun.labs.raft.tools",
+    "labrun.report.code_rows",
+    "labrun.report.mistakes",
+    "labrun.run.isolated.judge.run",
     "labrun.run.real_time",
     "labrun.run.trial_recorder",
     "labrun.run.virtual_time",
+    "labrun.session.hunts.hunt_items",
+    "labrun.session.items.lab_test_runner",
+    "labrun.session.terminal.run_notes",
     "labsim.race.detector",
+    "labwatch.findings.origins.choice",
     "labwatch.picture",
     "pdb",
     "unittest.mock",
@@ -100,6 +109,7 @@ def _preload() -> None:
     # pytest lists the files of all installed plugins, to rewrite their asserts. They are imported by now.
     mark_plugins = pytest.Config._mark_plugins_for_rewrite
     pytest.Config._mark_plugins_for_rewrite = lambda config, hook, disable_autoload: mark_plugins(config, hook, True)
+    inspect.getmodule(compile("", "unknown", "exec"))  # fills the cache of all modules' files, for pytest's tracebacks
     gc.collect()
     gc.freeze()
 

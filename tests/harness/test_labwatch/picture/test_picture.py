@@ -520,9 +520,11 @@ def test_only_data_is_taken_from_an_untrusted_page():
 
 @pytest.mark.parametrize(
     "data",
-    ["", "AAAA", "A", "<b>", base64.b64encode(zlib.compress(b"0" * 60_000_000)).decode()],
+    ["", "AAAA", "A", "<b>", None],
     ids=["nothing", "not compressed", "not base64", "markup", "a bomb"],
 )
 def test_untrusted_page_without_a_trial_is_rejected(data):
+    if data is None:  # made only now, because each worker of xdist collects this file
+        data = base64.b64encode(zlib.compress(b"0" * 60_000_000)).decode()
     with pytest.raises(ValueError, match="this picture|picture's data|not a picture|base64|padding|padded"):
         ours(f'<script id="data">{data}</script>', "x")
