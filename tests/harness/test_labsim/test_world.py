@@ -272,13 +272,13 @@ def test_higher_switch_rate_interleaves_threads_more(program: Open) -> None:
 def test_no_runnable_thread_starves(program: Open) -> None:
     source = """
         def main(poll):
-            counts, stop = [0] * 20, threading.Event()
+            counts, stop = [0] * 6, threading.Event()
             def work(me):
                 while not stop.is_set():
                     counts[me] += 1
                     poll()
-            for i in range(20): threading.Thread(target=work, args=(i,)).start()
-            time.sleep(1)
+            for i in range(6): threading.Thread(target=work, args=(i,)).start()
+            time.sleep(2)  # about 30 turns for each thread, which the scheduler draws
             stop.set()
             return counts
         lock = threading.Lock()

@@ -71,9 +71,10 @@ def test_each_demand_of_safety_has_a_scenario_and_names_only_real_mistakes():
     assert [name for name in REQUIREMENTS if f'"{name}"' not in source] == []
 
 
-def test_figure_8_is_listed_under_its_own_rule_with_its_history(lab: Lab):
+def test_figure_8_is_listed_under_its_own_rule_and_its_picture_opens_on_the_history(lab: Lab):
     lab.solution(UNSAFE["figure-8"].source, "myraft.py")
-    result = lab.run_as_given("-m2B", "--hunt=1x", "-x", "-k", "up-to-date or commits", "--raft=myraft.py", "--seed=1")
+    selection = "-m2B", "--hunt=1x", "-x", "-k", "up-to-date or commits"
+    result = lab.run_as_given(*selection, "--raft=myraft.py", "--seed=1", "--report=out")
     result.stdout.re_match_lines(
         [
             r"  2B  up-to-date logs +(\d passed, )?\d not reached$",
@@ -90,24 +91,19 @@ def test_figure_8_is_listed_under_its_own_rule_with_its_history(lab: Lab):
         ]
     )
 
-
-def test_scenario_that_is_named_keeps_its_own_failure(lab: Lab):
-    lab.solution(UNSAFE["figure-8"].source, "myraft.py")
-    result = lab.run_as_given("-m2B", "-k", "refuses_a_candidate_with_a_shorter_log", "--raft=myraft.py", "--seed=1")
-    result.assert_outcomes(failed=1)
-
-
-def test_picture_opens_on_the_history(lab: Lab):
-    unsafe = UNSAFE["figure-8"]
-    lab.solution(unsafe.source, "myraft.py")
-    lab.run_as_given("-m2B", "-k", unsafe.scenario, "--raft=myraft.py", "--seed=1", "--report=out")
-    (trial,) = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
+    *_, trial = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
     header = json.loads((lab.pytester.path / "out" / trial["journal"]).read_text().partition("\n")[0])
     (failure,) = (finding for finding in trial["all_findings"] if finding["history"])
     times = [float(time) for row in failure["history"] for time in re.findall(r"^([\d.]+) s", row)]
     begin, end = header["cause_period"]
     assert begin <= times[0]
     assert end == pytest.approx(times[-1], abs=0.001)
+
+
+def test_scenario_that_is_named_keeps_its_own_failure(lab: Lab):
+    lab.solution(UNSAFE["figure-8"].source, "myraft.py")
+    result = lab.run_as_given("-m2B", "-k", "refuses_a_candidate_with_a_shorter_log", "--raft=myraft.py", "--seed=1")
+    result.assert_outcomes(failed=1)
 
 
 def test_check_shows_the_harm_of_a_wrong_step_first_and_its_command_repeats_it(lab: Lab):

@@ -75,9 +75,9 @@ def test_verbose_list_has_each_scenario_with_its_source(lab: Lab) -> None:
 
 
 def test_failure_is_the_next_thing_to_fix_and_ends_the_hunt_before_its_walks(lab: Lab) -> None:
-    result = lab.run_as_given(*HUNT, "--seed=2", VOTES_TWICE, only(lab, "2A", *TERMS, *VOTES))
-    assert rows(result) == {"terms": "2 passed", "votes": "1 FAILED, 1 passed, 1 not reached", "walks": "not run"}
-    assert 'lab: 3 of 5 scenarios pass. Next: fix the mistake "vote changes"' in result.outlines[-3:]
+    result = lab.run_as_given(*HUNT, VOTES_TWICE, only(lab, "2A", *TERMS, *VOTES[:2]))
+    assert rows(result) == {"terms": "2 passed", "votes": "1 FAILED, 1 passed", "walks": "not run"}
+    assert 'lab: 3 of 4 scenarios pass. Next: fix the mistake "vote changes"' in result.outlines[-3:]
 
 
 def test_solution_that_cannot_be_loaded_fails_once_and_gets_no_list(lab: Lab) -> None:

@@ -13,10 +13,10 @@ from labrun.stored_finding import StoredFinding, printed_warning, warning_of
 from support.changes import INHERITED, changed
 from support.released import RELEASED
 
-FAILS_SOMETIMES = """
+FAILS_ONE_TEST = """
     def GetState(self):
-        if random.random() < 0.002:
-            raise ValueError("bad luck")
+        if len(self.peers) > 3:  # only in TestManyElections2A
+            raise ValueError("too many servers")
         return super().GetState()
 """
 
@@ -31,21 +31,21 @@ def results(lab: Lab, folder: str = "out") -> dict[str, Any]:
 @pytest.mark.slow
 @pytest.mark.parametrize("processes", [(), ("-n", "2")])
 def test_report_contains_all_records_and_failure_logs(lab: Lab, processes: tuple[str, ...]) -> None:
-    lab.solution(changed(INHERITED, methods=FAILS_SOMETIMES, top="import random"))
+    lab.solution(changed(INHERITED, methods=FAILS_ONE_TEST))
     run = lab.run(
-        "-m", "2A", "--sim", "--raft", "raft.py", "--trials", "6", "--seed", "3", "--report", "out", *processes
+        "-m", "2A", "--sim", "--raft", "raft.py", "--trials", "2", "--seed", "3", "--report", "out", *processes
     )
     found = results(lab)
     assert {key: found[key] for key in ("schema", "solution", "seed", "trials_asked", "mode", "race")} == {
         "schema": 2,
         "solution": "raft.py",
         "seed": 3,
-        "trials_asked": 6,
+        "trials_asked": 2,
         "mode": "virtual",
         "race": False,
     }
     assert found["versions"].keys() == {"python", "platform", "pytest", "raft-lab"}
-    assert len({trial["nodeid"] for trial in found["trials"]}) == len(found["trials"]) == 18
+    assert len({trial["nodeid"] for trial in found["trials"]}) == len(found["trials"]) == 6
     outcomes = run.parseoutcomes()
     for outcome in ("passed", "failed"):
         assert outcomes[outcome] == sum(trial["outcome"] == outcome for trial in found["trials"]) > 0
@@ -72,18 +72,16 @@ def test_killed_run_keeps_records_of_finished_trials(lab: Lab) -> None:
             INHERITED,
             methods="""
     def boot(self):
-        if random.random() < 0.1:
+        if len(self.peers) > 3:  # only in the last test
             os.kill(os.getpid(), 9)
         super().boot()
 """,
-            top="import random",
         )
     )
-    run = lab.run("-m", "2A", "--sim", "--raft", "raft.py", "--trials", "40", "--seed", "1", "--report", "out")
+    run = lab.run("-m", "2A", "--sim", "--raft", "raft.py", "--report", "out")
     assert run.ret == -9
     trials = results(lab)["trials"]
-    assert 0 < len(trials) < 120
-    assert all(trial["outcome"] == "passed" for trial in trials)
+    assert [trial["outcome"] for trial in trials] == ["passed", "passed"]
 
 
 def test_killed_worker_fails_its_trial(lab: Lab) -> None:

@@ -16,6 +16,6 @@ def chromium():
 
 @pytest.fixture(scope="package")
 def minority_answers(tmp_path_factory):
-    """The picture of TestOnePartition3A, in which servers 1 and 4 are cut off, and server 1 answers nevertheless."""
+    """The picture of TestOnePartition3A, in which the leader answers although it is in the minority."""
     service = SOLUTIONS / "broken_services/answers_before_the_commit.py"
     return picture_of_run(tmp_path_factory.mktemp("minority"), "-k", "TestOnePartition3A", "--service", service)

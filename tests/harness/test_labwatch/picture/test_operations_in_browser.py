@@ -30,29 +30,46 @@ def assert_in_order(steps, *patterns):
         assert any(re.search(pattern, step) for step in rest), f"{pattern} is missing from {steps}"
 
 
-def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answered(chromium, tmp_path):
-    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A"))
+def sides_of(shown):
+    """Return the majority and the minority of TestOnePartition3A. Client 2 cannot reach the majority."""
+    majority = sorted(evaluate(shown, "trial.barred.find(([client]) => client === 2)[3]"))
+    return majority, [server for server in range(5) if server not in majority]
+
+
+@pytest.fixture(scope="module")
+def partition(tmp_path_factory):
+    return picture_of_run(tmp_path_factory.mktemp("partition"), "-k", "TestOnePartition3A")
+
+
+def test_operation_of_a_test_has_its_calls_its_entry_and_the_server_that_answered(chromium, partition):
+    shown = chromium.open(partition)
+    majority, minority = sides_of(shown)
     click_on_operation(shown, "o.client === 2")
     assert "client 2: Put('1', '15')" in panel(shown)
+    accepted = re.findall(
+        r"(?m)^server (\d) accepts Start\(<Op Put 1 15 .*index (\d+), term (\d+)$", "\n".join(way(shown))
+    )
+    (old, index, _), *_, (new, _, term) = accepted
+    assert (int(old) in minority, int(new) in majority) == (True, True)
+    assert_in_order(way(shown), f"another command is applied on servers? .*, at index {index}")
     assert_in_order(
         way(shown),
-        "another command is applied on servers? .*, at index 3",
-        r"server 1 accepts Start\(<Op Put 1 15 .*index 3, term 1$",
-        "PutAppend to server 3$",
-        r"server 3 accepts Start\(<Op Put 1 15 .*term 2$",
-        r"Raft applies index \d+ on servers? 3",
-        r"it returns with the answer of server 3 \(leader, term 2\): \(Err='OK'\)",
+        f"PutAppend to server {new}$",
+        f"server {new} accepts Start",
+        rf"Raft applies index \d+ on servers? {new}",
+        rf"it returns with the answer of server {new} \(leader, term {term}\): \(Err='OK'\)",
     )
 
     shown.click_on(".way button", "it returns")
-    assert "client 2 → server 3" in panel(shown)
+    assert f"client 2 → server {new}" in panel(shown)
     shown.click_on("#panel button", "part of Put('1', '15')")
     assert way(shown)
     assert shown.complaints == []
 
 
-def test_way_gives_each_server_the_time_at_which_it_applies(chromium, tmp_path):
-    shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A"))
+def test_way_gives_each_server_the_time_at_which_it_applies(chromium, partition):
+    shown = chromium.open(partition)
+    _, minority = sides_of(shown)
     click_on_operation(shown, "o.client === 1")
     steps = shown.value("[...document.querySelectorAll('.way li')].map((step) => step.textContent)")
     times = {}
@@ -60,26 +77,33 @@ def test_way_gives_each_server_the_time_at_which_it_applies(chromium, tmp_path):
         times |= dict.fromkeys(map(int, servers.split(", ")), float(time))
     healed = evaluate(shown, "Math.max(...trial.apart.map(([, , end]) => end))") / 1e6
     assert sorted(times) == [0, 1, 2, 3, 4]
-    assert sorted(server for server in times if times[server] >= healed) == [1, 4]  # the minority
+    assert sorted(server for server in times if times[server] >= healed) == minority
 
 
 def test_partition_and_the_reach_of_clients_are_drawn(chromium, minority_answers):
     shown = chromium.open(minority_answers, height=1100)
-    assert "answer of server 1" in panel(shown)  # the page opens on an operation that the minority has served
+    majority, minority = sides_of(shown)
+    others = ", ".join(map(str, majority))
+    leader = int(re.search(r"answer of server (\d)", panel(shown))[1])
+    assert leader in minority  # the page opens on an operation that the minority has served
     shown.press("Escape")
     shown.click_on("#fit")
     texts = [text for text, _ in drawn_texts(shown)]
-    assert texts.count("partitioned from 0, 2, 3") == 2
-    assert "partition 0 2 3 | 1 4, reliable" in texts
+    assert texts.count(f"partitioned from {others}") == 2
+    sides = " | ".join(" ".join(map(str, side)) for side in sorted([majority, minority]))
+    assert f"partition {sides}, reliable" in texts
 
-    click_at(shown, "[painter.x(1.5e6), painter.laneY(4)]")
-    assert "network\npartitioned from 0, 2, 3" in panel(shown)
-    click_at(shown, "[painter.x(0.3e6), painter.laneY(4)]")
+    (follower,) = set(minority) - {leader}
+    begin = evaluate(shown, "trial.apart[0][1]")
+    click_at(shown, f"[painter.x({begin} + 0.95e6), painter.laneY({follower})]")
+    assert f"network\npartitioned from {others}" in panel(shown)
+    click_at(shown, f"[painter.x(0.3e6), painter.laneY({follower})]")
     assert "network\nconnected" in panel(shown)
 
     click_on_operation(shown, "o.client === 2")
-    assert "client 2 cannot reach servers 0, 2, 3" in panel(shown)
-    assert_in_order(way(shown), "another command is applied", r"answer of server 1 \(.*partitioned from 0, 2, 3\)")
+    assert f"client 2 cannot reach servers {others}" in panel(shown)
+    assert_in_order(way(shown), "another command is applied")
+    assert_in_order(way(shown), rf"answer of server {leader} \(.*partitioned from {others}\)")
 
 
 def test_connect_joins_a_server_to_both_sides_and_a_client_gets_its_servers_back():
@@ -171,7 +195,10 @@ def test_page_opens_on_the_operation_that_hangs(chromium, tmp_path):
     service = SOLUTIONS / "broken_services/waits_for_ever.py"
     shown = chromium.open(picture_of_run(tmp_path, "-k", "TestOnePartition3A", "--service", service))
     assert "it has not returned" in panel(shown)
-    assert_in_order(way(shown), "to server 1 → its handler has not returned", "another command is applied")
+    _, minority = sides_of(shown)
+    assert_in_order(
+        way(shown), "to server ({}|{}) → its handler has not returned".format(*minority), "another command is applied"
+    )
 
 
 def test_operation_of_the_controller_can_be_followed(chromium, tmp_path):

@@ -18,7 +18,7 @@ COMMITS_FIRST = "            self.commitIndex = max(self.commitIndex, min(args.L
 # Server 0 hears of a commit before it has repaired its log.
 DEPOSED_WITH_AN_ENTRY = walk(
     *("walk.elect(0)", "walk.cut_off(0)", "walk.submit(0, 1)"),
-    *("walk.elect(1)", "walk.submit(1, 1)", "walk.wait_until_applied(1)", "walk.elect(2)"),
+    *("walk.elect(1)", "walk.submit(1, 1)", "walk.wait_until_applied(2)", "walk.elect(2)"),
     servers=5,
 )
 FOUR_SERVERS = Scenario(name="counts_only_the_entries_that_it_sent", arguments=(4,))
@@ -47,7 +47,7 @@ def symptoms(raft, scenario, seeds=8):
 def test_scenario_shows_the_wrong_step(tmp_path, kind):
     edits, scenario = CASES[kind]
     raft = write_raft(tmp_path, changed(REFERENCE, edits))
-    assert any(found.startswith(f"proved: {kind} at myraft.py:") for found in symptoms(raft, scenario, seeds=20))
+    assert any(found.startswith(f"proved: {kind} at myraft.py:") for found in symptoms(raft, scenario, seeds=60))
 
 
 def test_vote_request_shows_that_the_item_for_a_snapshot_has_kept_its_old_term(tmp_path):

@@ -44,7 +44,11 @@ SAVES_ITS_TERM = "self.currentTerm = term\n            self.votedFor = None\n   
 SAVES_TOO_EARLY = "self.votedFor = None\n            self.persist()\n            self.currentTerm = term"
 APPENDS = "            self.log.append(LogEntry(self.currentTerm, command))\n"
 SENDS_SNAPSHOT = 'Call("Raft.InstallSnapshot", args, reply)'
-BATCHES = {"entries = self.log[prev + 1 :]": "entries = self.log[prev + 1 :][:100]"}
+BATCHES = {
+    "entries = self.log[prev + 1 :]": "entries = self.log[prev + 1 :][:100]",
+    # A batch may end below the follower's commit index, which must not fall.
+    "if args.LeaderCommit > self.": "if min(args.LeaderCommit, prev + len(args.Entries)) > self.",
+}
 COMMITS_ITS_WHOLE_LOG = {"LeaderCommit, prev + len(args.Entries))": "LeaderCommit, len(self.log) - 1)"}
 NO_RESET = reference("            self.resetElectionTimer()\n            index, term", "            index, term")
 

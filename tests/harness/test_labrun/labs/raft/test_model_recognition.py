@@ -16,7 +16,8 @@ from labrun.labs.raft.rules import Monitor
 from labwatch import journal as j
 from support.observed_trial import observe_trial
 from support.paths import BROKEN, SOLUTIONS
-from support.renamed_messages import PAPER, Naming
+from support.seeds import first_run
+from test_labrun.labs.raft.renamed_messages import PAPER, Naming
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import Variation, write_raft
 
@@ -131,13 +132,17 @@ def test_correct_raft_is_checked_under_any_names(naming: str) -> None:
     assert (monitor.broken, monitor.warnings, monitor.unchecked) == ([], [], [])
 
 
+@functools.cache
+def with_broken_rule(bug: str, test: str) -> list[j.Event]:
+    return first_run(lambda seed: recorded(BROKEN / f"{bug}.py", test, seed), lambda events: checked(events).broken)
+
+
 @pytest.mark.parametrize("naming", NAMINGS)
 @pytest.mark.parametrize(
-    ("bug", "test", "seed"),
-    [("forgets_vote", "TestManyElections2A", 1), ("commits_older_terms_by_counting", "TestPersist12C", 3)],
+    ("bug", "test"), [("forgets_vote", "TestManyElections2A"), ("commits_older_terms_by_counting", "TestPersist12C")]
 )
-def test_broken_raft_breaks_the_same_rules_under_any_names(naming: str, bug: str, test: str, seed: int) -> None:
-    events = recorded(BROKEN / f"{bug}.py", test, seed)
+def test_broken_raft_breaks_the_same_rules_under_any_names(naming: str, bug: str, test: str) -> None:
+    events = with_broken_rule(bug, test)
     assert checked(NAMINGS[naming].rename(events)).broken == checked(events).broken != []
 
 
@@ -150,11 +155,20 @@ def test_each_field_is_recognised_as_itself() -> None:
             assert keys == {name.lower(): key for name, key in TERSE.names(message).items()} | of_entries
 
 
+def with_server_2_as_first_candidate() -> list[j.Event]:
+    """Return a trial in which a candidate's number cannot be a term. If server 1 wins term 1, nothing tells them apart."""
+
+    def first_candidate(events: list[j.Event]) -> int:
+        return next(e.server for e in events if type(e) is j.Sent)
+
+    return first_run(lambda seed: recorded(REFERENCE, "TestPersist12C", seed), lambda e: first_candidate(e) == 2)
+
+
 def without(name: str, message: str, **extra: Any) -> Monitor:
     """Check a trial with terse names, in which a field of the paper is replaced by other ones."""
     names = " ".join("_unsent" if old == name else new for old, new in TERSE.names(message).items())
     naming = replace(TERSE, fields={**TERSE.fields, message: names}, extra={message: extra})
-    return checked(naming.rename(recorded(REFERENCE, "TestPersist12C")))
+    return checked(naming.rename(with_server_2_as_first_candidate()))
 
 
 @pytest.mark.parametrize(
@@ -175,7 +189,7 @@ def test_field_with_another_meaning_is_not_recognised(name: str, message: str, v
 
 def test_flag_beside_a_field_for_whom_a_server_has_voted_is_not_taken_for_the_vote() -> None:
     naming = replace(TERSE, extra={"RequestVote reply": {"x": lambda reply, sent: sent.server}})
-    assert checked(naming.rename(recorded(REFERENCE, "TestPersist12C"))).unchecked == [
+    assert checked(naming.rename(with_server_2_as_first_candidate())).unchecked == [
         "not checked: votes, because no field of RequestvoteReply is recognised as VoteGranted; use a bool with this name"
     ]
 

@@ -1,10 +1,13 @@
 """Tests that a cause in lab 3 asks about a step only if the trial does not show that step."""
 
+import functools
+
 import pytest
 
 from labrun.labs.kv.description import LAB
 from support.changes import write_service
 from support.diagnosis import Diagnosed, diagnose
+from support.seeds import first_run
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -61,9 +64,8 @@ def explain(tmp_path):
         file = tmp_path / "test_own.py"
         file.write_text(TESTS)
         service = write_service(tmp_path, "kvraft", edits)
-        failure = diagnose(service, test, seed=1, recorded=recorded, defined_in=(LAB, file))
-        assert failure.message
-        return failure
+        run = functools.partial(diagnose, service, test, if_passed=False, recorded=recorded, defined_in=(LAB, file))
+        return first_run(run, lambda trial: trial.message)
 
     return explain
 

@@ -24,6 +24,11 @@ def symptoms_of(file, scenario):
     return [symptom for outcome in outcomes for symptom in outcome.symptoms]
 
 
+def first_symptoms_of(file, scenario):
+    outcomes = outcomes_of(finding.target_for("2B", file), scenario, seeds=60, depth="steps")
+    return next(outcome.symptoms for outcome in outcomes if outcome.symptoms)
+
+
 @pytest.mark.parametrize("design", [LEADER_WITH_STATE, [VOTE_REQUEST_AS_A_TUPLE]], ids=str)
 def test_correct_design_gets_no_wrong_step(tmp_path, design):
     symptoms = symptoms_of(write_raft(tmp_path, design), "repeats_entries_after_lost_replies")
@@ -34,13 +39,13 @@ def test_misread_role_is_not_checked(tmp_path, monkeypatch):
     monkeypatch.setattr(
         confirmation, "_to_role", lambda value: value
     )  # each change of the Leader looks like a new role
-    (symptom,) = set(symptoms_of(write_raft(tmp_path, LEADER_WITH_STATE), "repeats_entries_after_lost_replies"))
+    (symptom,) = first_symptoms_of(write_raft(tmp_path, LEADER_WITH_STATE), "repeats_entries_after_lost_replies")
     assert symptom.startswith('not checked: the wrong step "creates an entry without leading", because the lab has')
 
 
 def test_removal_that_a_request_explains_is_not_checked(tmp_path, monkeypatch):
     find_leader = entries.find_leader
     monkeypatch.setattr(entries, "find_leader", lambda server, term, change: find_leader(server, 1, change))
-    (symptom,) = symptoms_of(write_raft(tmp_path, []), "replaces_conflicting_entries")
+    (symptom,) = first_symptoms_of(write_raft(tmp_path, []), "replaces_conflicting_entries")
     assert symptom.startswith('not checked: the wrong step "removes an entry"')
     assert "had sent entry" in symptom

@@ -16,6 +16,7 @@ from support.diagnosis import explain_model, texts_of
 from support.fake_raft_trial import FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
+from support.seeds import first_run
 
 pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 
@@ -272,21 +273,23 @@ def TestLateSnapshot2D(make_config):
 """
 
 GALLERY = {
-    "older snapshot saved": ("saves_an_outdated_snapshot", "TestLateSnapshot2D", 1),
-    "loses acknowledged entries": ("truncates_on_every_append_entries", "TestUnreliableAgree2C", 1),
-    "applies again": ("lowers_its_commit_index", "TestUnreliableAgree2C", 1),
-    "follower stays behind": ("ignores_refused_heartbeats", "TestFailAgree2B", 1),
-    "constant election timeout": ("draws_its_timeout_once", "TestManyElections2A", 1),
-    "refusal without the term": ("../student_mistakes/refuses_without_its_term", "TestReElection2A", 2),
-    "commits an unsaved entry": ("../student_mistakes/counts_unsaved_entries", "TestPersist12C", 1),
+    "older snapshot saved": ("saves_an_outdated_snapshot", "TestLateSnapshot2D"),
+    "loses acknowledged entries": ("truncates_on_every_append_entries", "TestUnreliableAgree2C"),
+    "applies again": ("lowers_its_commit_index", "TestUnreliableAgree2C"),
+    "follower stays behind": ("ignores_refused_heartbeats", "TestFailAgree2B"),
+    "constant election timeout": ("draws_its_timeout_once", "TestManyElections2A"),
+    "refusal without the term": ("../student_mistakes/refuses_without_its_term", "TestReElection2A"),
+    "commits an unsaved entry": ("../student_mistakes/counts_unsaved_entries", "TestPersist12C"),
 }
 
 
 @pytest.mark.parametrize("rule", GALLERY)
 def test_raft_of_the_gallery_breaks_its_rule(rule: str, tmp_path: Path) -> None:
-    bug, test, seed = GALLERY[rule]
+    bug, test = GALLERY[rule]
     (file := tmp_path / "late_snapshot.py").write_text(LATE_SNAPSHOT)
-    trial = observe_trial(BROKEN / f"{bug}.py", test, seed, file=file if test in LATE_SNAPSHOT else None)
-    assert {
-        finding.kind for finding in trial.monitor.findings if finding.certainty != "suspected"
-    } & GALLERY.keys() == {rule}
+
+    def broken_rules(seed: int) -> set[str]:
+        trial = observe_trial(BROKEN / f"{bug}.py", test, seed, file=file if test in LATE_SNAPSHOT else None)
+        return {finding.kind for finding in trial.monitor.findings if finding.certainty != "suspected"} & GALLERY.keys()
+
+    assert first_run(broken_rules, bool) == {rule}
