@@ -6,7 +6,6 @@ shows: if index < self.commitIndex:
 """
 
 import ast
-import itertools
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,8 +14,7 @@ from typing import NamedTuple
 from screens import Failure
 from support.code_changes import functions
 
-MAX_SEEDS = 60  # for a mistake that fails only some runs
-MAX_FAILURES = 12  # for a mistake that fails in several ways
+MAX_SEEDS = 50  # enough for a mistake that gives its expected report in one of four runs
 QUOTED_LENGTH = 12  # characters of a line that a screen must have, because it wraps or shortens long lines
 
 
@@ -93,7 +91,9 @@ class Summary(NamedTuple):
         return [*finding, *named, *shown]
 
     def lacks(self, other: Summary) -> list[str]:
-        """Return the rows that only the other summary has."""
+        """Return the rows that only the other summary has. Of its changed lines, one is enough."""
+        if set(self.lines) & set(other.lines):
+            other = other._replace(lines=())
         return [row for row in other.rows() if row not in self.rows()]
 
 
@@ -103,11 +103,12 @@ def closest_summary(failure: Failure, expected: Summary) -> Summary | None:
     The stored command comes first, and usually suffices. But almost any change of the lab gives its seed another run.
     The result is None if no test fails.
     """
-    attempts = [failure, *map(failure.with_seed, range(100, 100 + MAX_SEEDS))]
-    runs = (attempt.run() for attempt in attempts)
     summaries = []
-    for failed in itertools.islice((run for run in runs if run.screen), MAX_FAILURES):
-        summaries.append(Summary.of(failed))
+    for attempt in (failure, *map(failure.with_seed, range(100, 100 + MAX_SEEDS))):
+        run = attempt.run()
+        if not run.screen:
+            continue
+        summaries.append(Summary.of(run))
         if not summaries[-1].lacks(expected):
             break
     return min(summaries, key=lambda summary: len(summary.lacks(expected)), default=None)
