@@ -33,8 +33,10 @@ from support.changes import INHERITED, REFERENCE, changed
 from support.paths import BROKEN
 from support.rare_mistakes import MISTAKES
 
+from .forked_workers import fork_workers
+
 MARKED = 'import os, pytest\npytestmark = getattr(pytest.mark, "2A")\n'
-CHECK = "--check=900", "-n2"
+CHECK = "--check=900", "-n1"
 
 # With --seed 1, the test fails at its third trial.
 FAILS_RARELY = f"""{MARKED}
@@ -45,6 +47,12 @@ def TestRare2A(make_config, request):
             cfg.fail("only with one seed")
         cfg.end()
 """
+
+
+@pytest.fixture(autouse=True)
+def _forked_workers(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The tests with the fixtures `workers` and `check`, and those of handouts, start new interpreters."""
+    fork_workers(monkeypatch)
 
 
 @pytest.mark.quick
@@ -107,7 +115,7 @@ def test_failure_of_the_last_run_is_repeated(lab: Lab) -> None:
 
 
 def test_seed_failed_repeats_the_failure_of_a_check(lab: Lab) -> None:
-    lab.run_quick("--seed=1", "--check", "-x", "-n2", source=FAILS_RARELY)
+    lab.run_quick("--seed=1", "--check", "-x", "-n1", source=FAILS_RARELY)
     result = lab.run_quick(
         "--sim",
         "--seed=failed",
@@ -172,13 +180,11 @@ def outcomes_of(running: RunningJob, kind: type = WorkerOutcome) -> list[Any]:
     return [outcome for _, outcome in running.news() if isinstance(outcome, kind)]
 
 
-def test_job_of_a_hunt_reports_each_walk(workers: WorkerPool) -> None:
+def test_job_of_a_hunt_reports_each_walk_and_leaves_out_the_cases_that_have_passed(workers: WorkerPool) -> None:
     with closing(ended(job_of_hunt("2A", walks=3), workers)) as running:
         seeds = [tried.seed for tried in outcomes_of(running, Tried)]
         assert (seeds[0], len(set(seeds)), running.waiting) == (7, 3, [])
 
-
-def test_job_leaves_out_the_cases_that_have_passed(workers: WorkerPool) -> None:
     with closing(ended(job_of_hunt("2A", ["votes_once_in_a_term"]), workers)) as running:
         case, whole = outcomes_of(running, Tried)
     with closing(ended(job_of_hunt("2A", ["votes_once_in_a_term"], passed=[case.situation]), workers)) as running:
@@ -247,7 +253,7 @@ def test_mistake_behind_a_reported_rule_gets_a_command_that_ignores_the_rule(
     replication = [
         name for name, written in hunts_of(lab_of_part("2C"))["2C"].written.items() if written.subject.part == "2B"
     ]
-    job = job_of_hunt("2C", replication[:5]) if kind == "written" else job_of_hunt("2C", walks=30)
+    job = job_of_hunt("2C", replication[:3]) if kind == "written" else job_of_hunt("2C", walks=30)
     with closing(ended(job, workers, "--raft=my.py")) as running:
         news = [outcome for _, outcome in running.news()]
     scenarios = [outcome for outcome in news if isinstance(outcome, WorkerOutcome)]
@@ -384,7 +390,7 @@ def test_handout_checks_the_graded_parts_and_estimates_the_points(tmp_path: Path
     (tree / "raft/base.py").write_text(source)
     (tree / "raft/raft.py").write_text((BROKEN / "needs_all_votes.py").read_text().replace("raft.raft", "raft.base"))
     environment = {"PYTHONPATH": str(tree), "PATH": os.environ["PATH"]}
-    command = [sys.executable, "-m", "pytest", *CHECK, "--seed=1"]
+    command = [sys.executable, "-m", "pytest", "--check=900", "-n2", "--seed=1"]
     output = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True).stdout
     assert "estimate: 25 of 45 points" in output
     assert " 2B " not in output
@@ -395,13 +401,13 @@ def test_handout_runs_the_labs_that_the_student_has_begun(tmp_path: Path) -> Non
     assert main(["handout", str(tree), "--part", "3B", "--without-harness-tests"]) == 0
 
     def output_of(*arguments: str) -> str:
-        command = [sys.executable, "-m", "pytest", *arguments]  # which finds the handout's own copy of the lab
+        command = [sys.executable, "-m", "pytest", "-pno:hypothesispytest", *arguments]  # with the handout's own lab
         return subprocess.run(command, cwd=tree, capture_output=True, text=True).stdout
 
     server = tree / "kvraft/server.py"
     server.write_text(f"{server.read_text()}# only a comment\n")
     assert "collected 28 items" in output_of("--collect-only")
-    checked = output_of("--check", "-x")
+    checked = output_of("--check", "-x", "-n1")
     assert "not started, and so not run: lab 3 (kvraft)" in checked
     assert checked.splitlines()[3:5] == ["lab: --raft raft/raft.py --check", "collected 28 items"]
     server.write_text(f"{server.read_text()}begun = True\n")

@@ -14,6 +14,7 @@ from labrun.explain.reruns import rerun
 from labrun.run.trial_settings import LabTest
 from support.changes import INHERITED, changed
 from support.virtual_trials import run_or_raise, trial_of
+from test_labrun.check.forked_workers import fork_workers
 
 FORGETS_VOTE = """
     def AppendEntries(self, args, reply):
@@ -91,7 +92,10 @@ def test_isolated_servers_are_refused(lab: Lab) -> None:
     lab.run("--inspect", "--isolate").stderr.fnmatch_lines(["ERROR: --inspect *: remove --isolate"])
 
 
-def test_check_lists_a_wrong_step_beside_a_failure_with_a_command_that_shows_it(lab: Lab) -> None:
+def test_check_lists_a_wrong_step_beside_a_failure_with_a_command_that_shows_it(
+    lab: Lab, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    fork_workers(monkeypatch)
     raft = lab.solution(changed(INHERITED, methods=FORGETS_VOTE), "mine.py")
     source = """
 import pytest
