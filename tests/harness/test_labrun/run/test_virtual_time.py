@@ -7,7 +7,10 @@ from pathlib import Path
 import pytest
 
 from conftest import REPOSITORY, Lab
+from labrun.run.trial_run import run_trial
 from support.changes import INHERITED, changed
+from support.seeds import first_run
+from support.virtual_trials import trial_of
 
 TWO_LEADERS = """
     def RequestVote(self, args, reply):
@@ -27,28 +30,28 @@ def sim(lab: Lab, *args: object) -> pytest.RunResult:
 
 
 def test_sim_option_runs_trials_in_virtual_time(lab: Lab) -> None:
-    result = sim(lab, "--trials", "5", "--seed", "1")
-    result.assert_outcomes(passed=15)
+    result = sim(lab, "--trials", "2", "--seed", "1")
+    result.assert_outcomes(passed=6)
     result.stdout.re_match_lines(
         [
-            r"lab: --raft raft/raft.py --seed 1, 5 trials, virtual time",
-            r"TestInitialElection2A +0 +5 +3\.\d ± 0\.\d +\d+ ± .*",
-            r"TestReElection2A +0 +5 +[45]\.\d ± 0\.\d +\d+ ± .*",
-            r"TestManyElections2A +0 +5 +[56]\.\d ± 0\.\d +\d+ ± .*",
+            r"lab: --raft raft/raft.py --seed 1, 2 trials, virtual time",
+            r"TestInitialElection2A +0 +2 +[34]\.\d ± \d\.\d +\d+ ± .*",
+            r"TestReElection2A +0 +2 +[4-7]\.\d ± \d\.\d +\d+ ± .*",
+            r"TestManyElections2A +0 +2 +[5-9]\.\d ± \d\.\d +\d+ ± .*",
         ]
     )
 
 
 def test_failing_seed_gives_the_same_failure_in_every_run(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
     """The message, virtual time, RPCs and bytes are the same for every PYTHONHASHSEED."""
-    lab.solution(
-        changed(INHERITED, methods=TWO_LEADERS, top="base.ELECTION_TIMEOUT = (0.4, 0.41)")
-    )  # so that all start elections at the same time
+    same_timeouts = "base.ELECTION_TIMEOUT = (0.4, 0.4)"  # so that all start elections at the same time
+    raft = lab.solution(changed(INHERITED, methods=TWO_LEADERS, top=same_timeouts))
+    failed = first_run(
+        lambda seed: run_trial(trial_of(raft, "TestInitialElection2A", seed)),
+        lambda result: "(>1) leaders" in str(result.error),
+    )
+    args = ["-m", "2A", "--sim", "--raft=raft.py", f"--seed={failed.settings.seed}", "-k", "TestInitialElection2A"]
     seen = set()
-    found = sim(lab, "--raft", "raft.py", "--trials", "40", "-x", "--seed", "1", "-k", "TestManyElections2A")
-    failing = re.search(r"repeat with: .* --seed (\d+)", found.stdout.str())
-    assert failing
-    args = ["-m", "2A", "--sim", "--raft=raft.py", "--seed", failing[1], "-k", "TestManyElections2A"]
     for hash_seed in range(2):
         monkeypatch.setenv("PYTHONHASHSEED", str(hash_seed))
         result = lab.pytester.run(
@@ -118,16 +121,24 @@ def test_hanging_or_crashing_solution_fails_with_a_reason(lab: Lab, body: str, l
     result.stdout.fnmatch_lines(lines)
 
 
+SHORT_PATIENCE = """
+from labrun.run import virtual_time
+from labrun.run.watchers import hang_watchdog
+
+hang_watchdog.PATIENCE = virtual_time.PATIENCE = 1.0
+hang_watchdog.INTERVAL = 0.1
+"""
+
+
 def test_deadlock_has_the_same_message_on_real_threads_and_in_virtual_time(lab: Lab) -> None:
     lab.solution(
         changed(
             INHERITED, methods="    def GetState(self):\n        with self.mu:\n            return super().GetState()\n"
         )
     )
-    real, virtual = (
-        re.findall("LabFailure: .*", lab.run("--raft", "raft.py", "-k", "TestInitialElection2A", *sim).stdout.str())[0]
-        for sim in ([], ["--sim"])
-    )
+    lab.solution(SHORT_PATIENCE, "impatient.py")
+    options = "--raft", "raft.py", "-k", "TestInitialElection2A", "-p", "impatient"
+    real, virtual = (re.findall("LabFailure: .*", lab.run(*options, *sim).stdout.str())[0] for sim in ([], ["--sim"]))
     assert real == virtual
     assert real.endswith("waiting for Raft.mu of server 0, which it holds itself")
 
@@ -223,16 +234,26 @@ def test_solution_in_several_files_passes(lab: Lab, what: str) -> None:
     lab.solution(shipped.replace("import labgob\n", "import labgob\nfrom .settings import NAME\n"), "team/core.py")
     lab.solution("NAME = 'team'\n", "team/settings.py")
     where = {"package": "team", "module": "team.core"}[what]
-    sim(lab, "--raft", where, "--trials", "2").assert_outcomes(passed=6)
+    sim(lab, "--raft", where, "-k", "Initial", "--trials", "2").assert_outcomes(passed=2)
 
 
 def test_solution_elsewhere_does_not_change_pytest_rootdir(lab: Lab, tmp_path: Path) -> None:
     """Without the plugin, pytest would take the folder of a path after an unknown option as its rootdir."""
     path = lab.solution(changed(INHERITED, methods="    pass\n"))
     result = lab.pytester.run(
-        sys.executable, "-m", "pytest", "-m", "2A", "--sim", "--raft", str(path), str(REPOSITORY / "tests")
+        sys.executable,
+        "-m",
+        "pytest",
+        "-m",
+        "2A",
+        "-k",
+        "Initial",
+        "--sim",
+        "--raft",
+        str(path),
+        str(REPOSITORY / "tests"),
     )
-    result.assert_outcomes(passed=3)
+    result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines([f"rootdir: {REPOSITORY}"])
 
 

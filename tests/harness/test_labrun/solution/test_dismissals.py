@@ -8,6 +8,7 @@ import pytest
 from conftest import Lab
 from labrun.solution.dismissals import comment_for, dismissals_in
 from support.changes import PASSES_ON_A_HEARTBEAT, TWO_LEADERS, changed
+from support.seeds import first_run
 from support.unsafe_rafts import UNSAFE
 
 INITIAL = "-m2A", "-kInitial", "--raft=raft.py", "--sim", "--seed=1"
@@ -46,22 +47,17 @@ def test_harm_ignores_a_dismissal(lab: Lab):
     lab.run(*INITIAL).assert_outcomes(failed=1)
 
 
-@pytest.mark.parametrize(
-    ("line", "is_dismissed"),
-    [
-        ("self.matchIndex[peer] = max(self.matchIndex[peer], index)", True),
-        ("self.acknowledge(peer, self.last_index())", True),
-        ("self.dead.set()", False),
-    ],
-    ids=["its line", "its caller", "another line"],
-)
-def test_wrong_step_is_dismissed_only_at_its_lines(lab: Lab, line, is_dismissed):
-    source = UNSAFE["matches-its-own-last-index"].source
-    lab.solution(changed(source, {line: f"{line}  {comment_for('matchIndex too high')}"}))
-    result = lab.run_as_given(
-        "-m2B", "-kcommits_while_commands_keep_arriving", "--raft=raft.py", "--inspect", "--seed=1"
-    )
-    assert ("set matchIndex of server" in result.stdout.str()) != is_dismissed
+def test_wrong_step_is_dismissed_only_at_its_lines(lab: Lab):
+    def is_reported(line, seed):
+        source = UNSAFE["matches-its-own-last-index"].source
+        lab.solution(changed(source, {line: f"{line}  {comment_for('matchIndex too high')}"}))
+        scenario = "-m2B", "-kcommits_while_commands_keep_arriving"
+        result = lab.run_as_given(*scenario, "--raft=raft.py", "--inspect", f"--seed={seed}")
+        return "set matchIndex of server" in result.stdout.str()
+
+    seed = first_run(lambda seed: seed, lambda seed: is_reported("self.dead.set()", seed))
+    assert not is_reported("self.matchIndex[peer] = max(self.matchIndex[peer], index)", seed)  # its line
+    assert not is_reported("self.acknowledge(peer, self.last_index())", seed)  # its caller
 
 
 @pytest.mark.release

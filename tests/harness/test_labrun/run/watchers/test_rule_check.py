@@ -2,18 +2,36 @@
 
 import json
 import re
+import shutil
+from fnmatch import fnmatch
 from typing import Any
 
 import pytest
 
 from conftest import Lab
+from labrun.run.trial_run import run_trial
 from support.changes import PASSES_ON_A_HEARTBEAT, PLAIN, TWO_LEADERS, changed
 from support.paths import BROKEN
+from support.seeds import first_run
+from support.virtual_trials import trial_of
+
+# The election ends well before checkOneLeader first asks, at 0.45 s. Otherwise that check could find both leaders.
+TIMEOUT = "random.uniform(0.4, 0.8)"
+EARLY_TWO_LEADERS = changed(TWO_LEADERS, {TIMEOUT: f"(0.2 if self.me == 0 and self.currentTerm == 0 else {TIMEOUT})"})
 
 
-def two_votes(lab: Lab, *options: str) -> tuple[pytest.RunResult, dict[str, Any]]:
-    """Run a trial that breaks a rule, and that the lab's test does not fail. Return the run and its first record."""
-    trial = "-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--sim", "--seed", "2"
+def seed_with(error: str, raft: str, test: str) -> int:
+    """Return a seed with which a Raft of the gallery fails with these words under --paper."""
+    return first_run(
+        lambda seed: run_trial(trial_of(BROKEN / raft, test, seed, paper="fail")),
+        lambda result: error in str(result.error),
+    ).settings.seed
+
+
+def two_votes(lab: Lab, seed: int, *options: str) -> tuple[pytest.RunResult, dict[str, Any]]:
+    """Run a trial that may break a rule, and that the lab's test does not fail. Return the run and its first record."""
+    shutil.rmtree(lab.pytester.path / "out", ignore_errors=True)
+    trial = "-m", "2A", "-k", "Many", "--raft", BROKEN / "forgets_vote.py", "--sim", "--seed", seed
     result = lab.run(*trial, *options, "--report", "out")
     return result, json.loads((lab.pytester.path / "out/results.json").read_text())["trials"][0]
 
@@ -22,7 +40,11 @@ def two_votes(lab: Lab, *options: str) -> tuple[pytest.RunResult, dict[str, Any]
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--paper", "--paper-rules=fail -n1"])
 def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None:
-    result, trial = two_votes(lab, *how.split())
+    def has_harm_after_second_vote(run: tuple[pytest.RunResult, dict[str, Any]]) -> bool:
+        """In some other runs, the first wrong step is a candidate's vote for its rival."""
+        return "both said" in run[1]["message"] and "was a candidate and voted" not in run[0].stdout.str()
+
+    result, trial = first_run(lambda seed: two_votes(lab, seed, *how.split()), has_harm_after_second_vote)
     result.assert_outcomes(failed=1)
     assert (trial["cause"], "two votes" in trial["broken_rules"]) == ("paper", True)
     assert not any("the paper forbids this" in warning for warning in trial["warnings"])
@@ -34,35 +56,35 @@ def test_paper_option_fails_on_two_votes_in_one_term(lab: Lab, how: str) -> None
             "*likely causes*",
             "server *",
             "*forgets_vote.py:* in RequestVote*",
-            "pytest -m 2A *--paper --seed 2",
+            f"pytest -m 2A *--paper --seed {trial['seed']}",
         ]
     )
     result.stdout.no_fnmatch_line("the paper forbids this: *")  # the broken rule is an effect of that step
 
+    broken = [line for line in result.outlines if line.startswith("broken: ")]
+    assert broken
+    for line in broken:  # gives each time once
+        times = re.findall(r"[0-9.]+ s\b", line)
+        assert len(times) == len(set(times)) > 0
+
 
 def test_section_on_the_rules_does_not_repeat_the_cause(lab: Lab) -> None:
     raft = BROKEN / "never_resets_its_vote_count.py"
-    result = lab.run("-m", "2A", "-k", "ReElection", "--raft", raft, "--seed", "2", "--sim", "--paper")
-    (cause,) = {line for line in result.outlines if line.startswith("the paper forbids this: ") and "?" in line}
+
+    def causes_in(result: pytest.RunResult) -> set[str]:
+        return {line for line in result.outlines if line.startswith("the paper forbids this: ") and "?" in line}
+
+    options = "-m", "2A", "-k", "ReElection", "--raft", raft, "--sim", "--paper"
+    result = first_run(lambda seed: lab.run(*options, "--seed", seed), causes_in)
+    (cause,) = causes_in(result)
     assert not [line for line in result.outlines if line.startswith("broken: ") and line[8:60] in cause]
-
-
-def test_broken_rule_gives_each_time_once(lab: Lab) -> None:
-    result, _ = two_votes(lab, "--paper")
-    broken = [line for line in result.outlines if line.startswith("broken: ")]
-    assert broken
-    for line in broken:
-        times = re.findall(r"[0-9.]+ s\b", line)
-        assert len(times) == len(set(times)) > 0
 
 
 @pytest.mark.quick
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["--sim", "", "--paper", "--isolate", "--race", "--sim --isolate", "--sim -n1"])
 def test_two_leaders_fail_a_trial_in_every_mode(lab: Lab, how: str) -> None:
-    # The election ends well before checkOneLeader first asks, at 0.45 s. Otherwise that check could find both leaders.
-    timeout = "random.uniform(0.4, 0.8)"
-    lab.solution(changed(TWO_LEADERS, {timeout: f"(0.2 if self.me == 0 and self.currentTerm == 0 else {timeout})"}))
+    lab.solution(EARLY_TWO_LEADERS)
     result = lab.run("-m", "2A", "-k", "Initial", "--raft", "raft.py", *how.split())
     result.assert_outcomes(failed=1)
     result.stdout.fnmatch_lines(["*own checks have passed*", "*both said that they lead term*"])
@@ -90,25 +112,20 @@ def test_internal_error_while_asking_is_reported_and_not_blamed_on_the_solution(
     assert "internal error; please report it: AttributeError" in " ".join(result.stdout.str().split())
 
 
-def test_asking_for_two_leaders_leaves_the_run_as_it_is(lab: Lab) -> None:
-    lab.solution(TWO_LEADERS)
+def test_only_safety_changes_gos_verdict_and_asking_for_two_leaders_leaves_the_run_as_it_is(lab: Lab) -> None:
+    lab.solution(EARLY_TWO_LEADERS)
     figures = set()
-    for rules in ("off", "safety"):
+    for rules, outcome in (("off", "passed"), ("warn", "passed"), ("safety", "failed")):
         result = lab.run("-m2A", "-kInitial", "--raft=raft.py", "--sim", "--seed=1", "--paper-rules", rules)
+        result.assert_outcomes(**{outcome: 1})
         figures.add(next(line for line in result.outlines if "... Passed" in line))
     assert len(figures) == 1
 
 
-@pytest.mark.parametrize("rules", ["warn", "off"])
-def test_verdict_is_gos_without_safety(lab: Lab, rules: str) -> None:
-    lab.solution(TWO_LEADERS)
-    lab.run("-m2A", "-kInitial", "--raft=raft.py", "--sim", "--paper-rules", rules).assert_outcomes(passed=1)
-
-
 def test_failure_of_gos_check_keeps_its_message(lab: Lab) -> None:
-    lab.run(
-        "-m2A", "-kReElection", "--raft", BROKEN / "half_the_votes_are_enough.py", "--sim", "--seed=1", "--report=out"
-    )
+    raft = BROKEN / "half_the_votes_are_enough.py"
+    seed = seed_with("expected no leader", raft.name, "TestReElection2A")
+    lab.run("-m2A", "-kReElection", "--raft", raft, "--sim", f"--seed={seed}", "--report=out")
     (trial,) = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
     assert (trial["cause"], trial["broken_rules"][0]) == ("lab", "leader without a majority")
     assert trial["message"].startswith("expected no leader")
@@ -172,21 +189,20 @@ def test_trials_warn_of_broken_rules_with_their_seeds(lab: Lab, how: str) -> Non
     )
 
 
-@pytest.mark.parametrize(
-    ("how", "last_line"),
-    [("", "*1 passed, *1 with a lab warning in *"), ("--paper-rules=off", "*1 passed, * deselected in *")],
-)
-def test_last_line_counts_trials_with_warnings(lab: Lab, how: str, last_line: str) -> None:
-    raft = BROKEN / "draws_its_timeout_once.py"
-    lab.run("-m", "2A", "-k", "Many", "--raft", raft, "--sim", "--seed", "1", *how.split()).stdout.fnmatch_lines(
-        [last_line]
-    )
+def test_last_line_counts_trials_with_warnings(lab: Lab) -> None:
+    def last_line(seed: int, *options: str) -> str:
+        raft = BROKEN / "draws_its_timeout_once.py"
+        return lab.run("-m", "2A", "-k", "Many", "--raft", raft, "--sim", "--seed", seed, *options).outlines[-1]
+
+    seed = first_run(lambda seed: seed, lambda seed: fnmatch(last_line(seed), "*1 passed, *1 with a lab warning in *"))
+    assert fnmatch(last_line(seed, "--paper-rules=off"), "*1 passed, * deselected in *")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("rules", "warns"), [("off", False), ("warn", True)])
 def test_paper_rules_can_be_forgiven(lab: Lab, rules: str, warns: bool) -> None:
-    _, trial = two_votes(lab, "--paper-rules", rules)
+    seed = seed_with("both said that they lead term", "forgets_vote.py", "TestManyElections2A")
+    _, trial = two_votes(lab, seed, "--paper-rules", rules)
     assert trial["outcome"] == "passed"
     assert any("the paper forbids this" in warning for warning in trial["warnings"]) == warns
     assert ("two votes" in trial["broken_rules"]) == warns
