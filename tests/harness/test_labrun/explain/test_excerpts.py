@@ -8,6 +8,7 @@ import re
 import sys
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import product
 
 import pytest
 
@@ -152,10 +153,9 @@ def screens_of(excerpt, heights):
         yield dict(zip(map(int, rows[1::2]), rows[2::2], strict=True))
 
 
-@pytest.mark.parametrize("is_recorded", [True, False], ids=["with traces", "from the source alone"])
 @pytest.mark.parametrize("seeds", [range(n, n + 20) for n in range(0, 60, 20)], ids=str)
-def test_excerpt_keeps_its_promises(tmp_path, seeds, is_recorded):
-    shown_skipped = 0
+def test_excerpt_keeps_its_promises(tmp_path, seeds):
+    shown_skipped = {"with traces": 0, "from the source alone": 0}
     for seed in seeds:
         function, folder = Function(seed), tmp_path / str(seed)
         folder.mkdir()
@@ -165,8 +165,8 @@ def test_excerpt_keeps_its_promises(tmp_path, seeds, is_recorded):
         changes = [change for change in program.recording.changes if not change.is_initial]
         steps = trace_of(program, folder / "program.py")
         state = PlainModel(Evidence(program.journal, program.source, program.recording)).state
-        for change in function.rng.sample(changes, min(2, len(changes))):
-            fact = state.fact(change) if is_recorded else replace(state.fact(change), visit=())
+        for change, way in product(function.rng.sample(changes, min(2, len(changes))), shown_skipped):
+            fact = state.fact(change) if way == "with traces" else replace(state.fact(change), visit=())
             (excerpt,) = make_excerpts(
                 [Highlight(fact.stack[0], fact)], program.source, program.journal, program.recording
             )
@@ -177,8 +177,8 @@ def test_excerpt_keeps_its_promises(tmp_path, seeds, is_recorded):
             for rows in filter(None, screens):
                 assert int(excerpt.place.partition(":")[2]) in rows, seed
                 shown = {node: rows[n] for node in function.nodes if (n := node.number + program.first_line) in rows}
-                shown_skipped += check_rows(shown, marked, steps, moment, function)
-    assert shown_skipped > 20
+                shown_skipped[way] += check_rows(shown, marked, steps, moment, function)
+    assert min(shown_skipped.values()) > 20
 
 
 def check_rows(shown, marked, steps, moment, function):

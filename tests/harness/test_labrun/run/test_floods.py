@@ -133,8 +133,8 @@ def test_leader_may_repeat_a_call_whose_reply_is_lost(lab):
             if self.GetState() != (args.Term, True) or self.dead:
                 return"""
     raft = lab.solution(changed(PLAIN, {call: loop}), "myraft.py")
-    result = lab.run_as_given("-m2A", f"--raft={raft}", "--hunt=1x", "--seed=1")
-    assert result.ret == pytest.ExitCode.OK
+    result = lab.run_as_given("-k", "times_out_despite_an_old_leader", f"--raft={raft}", "--seed=1")  # it drops replies
+    result.assert_outcomes(passed=1)
 
 
 @pytest.mark.release

@@ -394,9 +394,8 @@ def test_repeat_command_of_a_race_contains_its_options(lab: Lab) -> None:
     result.stdout.fnmatch_lines(
         ["pytest -m 2A -k TestInitialElection2A --raft raft.py -c * --race --race-share 0.5 --schedule pct --seed 3"]
     )
-    reports = [
-        lab.run(*command, "--seed", "3").stdout.str().split("data races")[1].split("repeat with")[0] for _ in "12"
-    ]
+    again = lab.run(*command, "--seed", "3")
+    reports = [run.stdout.str().split("data races")[1].split("repeat with")[0] for run in (result, again)]
     assert reports[0] == reports[1]
 
 

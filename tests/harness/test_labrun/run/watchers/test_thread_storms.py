@@ -50,6 +50,7 @@ from labrun.run import virtual_time
 virtual_time.World = functools.partial(virtual_time.World, spin=0.2)
 
 def compute():
+    print("a slow examination")
     end = time.thread_time() + 0.6
     while time.thread_time() < end:
         pass
@@ -59,7 +60,7 @@ FAILS_SLOWLY = """
 import slow
 
 def TestFails2A(make_config):
-    with make_config(3) as cfg:
+    with make_config(1) as cfg:
         cfg._trial.describe_threads = lambda threads: slow.compute() or []
         FAILURE
 """
@@ -92,4 +93,5 @@ def test_slow_examination_of_the_threads_is_no_endless_loop(lab, failure, messag
     Path("tests/test_fails.py").write_text(FAILS_SLOWLY.replace("FAILURE", failure))
     output = lab.run_as_given("tests/test_fails.py", "--sim", "--seed=1", "-pslow").stdout.str()
     assert message in output.partition("lab: first failure")[2]
+    assert "a slow examination" in output
     assert "of CPU time" not in output

@@ -42,7 +42,7 @@ def test_scenario(make_config, request):
         "-k test_sizes --sizes 3 7 --sim",
         "-k test_expected --sim --runxfail",
         "-k test_scenario --trials 4",
-        "course -m 2A --hunt 1x",
+        "course -m 2A --hunt 1x -k TestHunt2A",
     ],
 )
 def test_command_fails_too(lab, options):

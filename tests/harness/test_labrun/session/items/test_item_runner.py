@@ -51,7 +51,7 @@ def test_first_failure_on_real_threads_gets_the_facts_of_virtual_time(lab):
 
 
 def test_worker_of_xdist_explains_the_first_failure(lab):
-    assert OTHER_RUN in run(lab, RAISES, "-n2").partition("first failure, TestFirst2A")[2]
+    assert OTHER_RUN in run(lab, RAISES, "-n1").partition("first failure, TestFirst2A")[2]
 
 
 def test_different_failure_in_virtual_time_gives_no_facts(lab):

@@ -31,7 +31,7 @@ def edited(lab):
     return lambda *options: lab.run_as_given("--raft=mine.py", "--seed=1", *options)
 
 
-@pytest.mark.parametrize("way", ["--sim", "--race", "-n2", ISOLATE])
+@pytest.mark.parametrize("way", ["--sim", "--race", "-n1", ISOLATE])
 def test_trials_and_excerpts_use_the_source_from_the_start(edited, way):
     digest = digest_of(Path("mine.py").absolute())
     result = edited("-kTestInitialElection2A", "--trials=2", "--report=out", way)
@@ -41,7 +41,7 @@ def test_trials_and_excerpts_use_the_source_from_the_start(edited, way):
 
 
 def test_hunt_uses_the_source_from_the_start(edited):
-    result = edited("-m2A", "--hunt=2x")
+    result = edited("-m2A", "--hunt=2x", "-k", "elects_one_leader or TestHunt2A")
     result.stdout.fnmatch_lines(["*2 | *return rf.no_such_field", NOTE])
 
 
