@@ -74,6 +74,7 @@ class Attempt:
     points: int
     layout: str
     form: str
+    is_first: bool  # the class list has only the time of a student's first attempt
     is_mixed: bool = False  # whether its download was unpacked over an earlier attempt
 
     @property
@@ -107,6 +108,9 @@ class Standing:
 
     def needs_no_answer(self):
         if self.extension == UNREADABLE:
+            return False
+        may_have_missed_extension = self.extension and self.is_late is None and not self.attempt.is_first
+        if may_have_missed_extension:
             return False
         if self.is_answered or self.sent_points is not None:
             return True

@@ -86,7 +86,8 @@ class Term(RuleBasedStateMachine):
     # -- the students and the platform
 
     def hand_in(self, student, rng):
-        attempt = Attempt(next(self.numbers), rng.randint(1, ALL_POINTS), rng.choice([*LAYOUTS]), rng.choice(FORMS))
+        points, layout, form = rng.randint(1, ALL_POINTS), rng.choice([*LAYOUTS]), rng.choice(FORMS)
+        attempt = Attempt(next(self.numbers), points, layout, form, is_first=student not in self.attempts)
         self.attempts[student] = attempt
         uploads = pack(attempt.form, attempt.files)
         self.exports[student] = {self.exported(student, name): content for name, content in uploads.items()}
