@@ -63,6 +63,7 @@ RAFT_COURSE = {
 }
 HASTY = OWN_LAB["backup.py"].replace("while not", "if not")
 OWN_COURSE = OWN_LAB | {
+    "test_backup.py": OWN_LAB["test_backup.py"].replace("range(20)", "range(70)"),  # so that each seed loses a write
     "policy.toml": f'{SETTINGS}broken = "staff_bugs"\nsolutions = {{solution = "staff_backup.py"}}\n',
     "staff_backup.py": f"{OWN_LAB['backup.py']}{SECRET}\n",
     "staff_bugs/hasty.py": f'"""Part: A"""\n{HASTY}{SECRET}\n',

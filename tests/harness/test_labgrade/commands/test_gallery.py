@@ -1,5 +1,6 @@
 """Tests of the gallery: each broken solution has a complete docstring, and is caught and explained as it says."""
 
+import itertools
 import threading
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,13 +12,14 @@ from conftest import REPOSITORY
 from labgrade.__main__ import main
 from labgrade.base.errors import GradingError
 from labgrade.commands import gallery
-from labgrade.commands.gallery import FOLDERS, Bug, _contradiction, bugs
+from labgrade.commands.gallery import FOLDERS, Bug, _contradiction, _probability, bugs
 from labrun.record import Record
 from support.diagnosis import Raft, diagnose, diagnose_as_student, read, verdict
 from support.paths import SOLUTIONS
 
-SEEDS = 4
-MOST_SEEDS = 40  # for bugs that are rarely caught
+SEEDS = 4  # a frequent bug must be caught as often as its rate promises for so many seeds
+MAX_SEEDS_TO_EXPLAIN = 200
+BAD_LUCK = 1e-6  # the probability with which a bug that has its rate may be caught too rarely
 GALLERY = bugs()
 # Too few trials of these show the cause.
 RARELY_EXPLAINED = ("counts_stale_votes", "does_not_save_an_installed_snapshot", "former_leader_has_no_timer")
@@ -38,20 +40,25 @@ def broken_solutions() -> Iterator[Any]:
             yield pytest.param(solution, entries.get(path), id=path.stem, marks=marks)
 
 
+def seeds_to_catch(bug: Bug, times: int) -> int:
+    """Return a number of trials in which a bug with its docstring's rate is almost surely caught so many times."""
+    return next(trials for trials in itertools.count(times) if _probability(range(times), trials, bug.rate) < BAD_LUCK)
+
+
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(("solution", "bug"), list(broken_solutions()))
 def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
     solution: Raft, bug: Bug | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """In virtual time, the same seeds always give the same failures."""
     monkeypatch.setattr(threading, "excepthook", lambda arguments: None)
     is_frequent = bug is not None and bug.rate >= 0.5 and bug.part.startswith("2")  # a trial of lab 3 takes long
     to_catch = int(bug.rate * SEEDS) if bug and is_frequent else int(bug is not None)
     to_explain = bool(solution.expected or solution.messages) and solution.path.stem not in RARELY_EXPLAINED
-    for seed in range(MOST_SEEDS):
-        if is_frequent and seed == SEEDS:
-            assert to_catch <= 0, f"caught too rarely in {SEEDS} trials"
+    max_seeds_to_catch = seeds_to_catch(bug, to_catch) if bug else 0
+    for seed in itertools.count():
+        assert to_catch <= 0 or seed < max_seeds_to_catch, f"caught too rarely in {seed} trials"
+        assert not to_explain or seed < MAX_SEEDS_TO_EXPLAIN, "never explained"
         if to_explain:
             trial = diagnose_as_student(solution.path, solution.tests[0], seed)
         else:  # with the causes that real threads would get
@@ -61,7 +68,6 @@ def test_broken_solution_is_caught_and_explained_as_its_docstring_says(
         to_explain &= verdict(solution, trial) != "correct"
         if to_catch <= 0 and not to_explain:
             return
-    pytest.fail("never explained" if to_explain else "caught too rarely")
 
 
 GOOD = '''"""It is broken.
