@@ -1,5 +1,8 @@
 """The archives of data that released versions wrote."""
 
+import functools
+import io
+import lzma
 import tarfile
 from pathlib import Path
 
@@ -32,5 +35,12 @@ RELEASED = Path(__file__).parents[1] / "test_project" / "released"
 
 
 def unpack(name: str, to: Path, folder: str = "") -> None:
-    with tarfile.open(RELEASED / f"{name}.tar.xz") as archive:
-        archive.extractall(to, [member for member in archive if member.name.startswith(folder)])
+    archive, members = _read(name)
+    archive.extractall(to, [member for member in members if member.name.startswith(folder)], filter="fully_trusted")
+
+
+@functools.lru_cache(maxsize=30)
+def _read(name: str) -> tuple[tarfile.TarFile, list[tarfile.TarInfo]]:
+    """Return a decompressed archive, and its members as tarfile's usual filter leaves them."""
+    archive = tarfile.TarFile(fileobj=io.BytesIO(lzma.decompress((RELEASED / f"{name}.tar.xz").read_bytes())))
+    return archive, [tarfile.data_filter(member, str(RELEASED)) for member in archive]

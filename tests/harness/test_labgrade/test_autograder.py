@@ -25,7 +25,7 @@ from support.course.sandboxed import needs_sandbox
 
 pytestmark = needs_sandbox
 
-BROKEN = "def Make(*a):\n    return Raft()\n" + SITTING.replace("return 0, False", "return 0, True")  # all lead
+ALL_LEAD = SITTING.replace("return 0, False", "return 0, True")
 HANGS = (
     "def Make(peers, me, persister, applyCh):\n    if len(peers) == 7:\n        sum(range(10**13))\n    return Raft()\n"
     + SITTING
@@ -63,7 +63,7 @@ class Gradescope:
         assert modes["run_autograder"] & 0o111
         shutil.copyfile(root / "source/run_autograder", root / "run_autograder")
         (root / "run_autograder").chmod(0o755)
-        self.run("bash", "source/setup.sh", timeout=300)
+        self.run("bash", "source/setup.sh", timeout=300, PIP_COMPILE="0")  # most modules are never imported
 
     def run(self, *command: str, timeout: float, **environment: str) -> str:
         kept = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST", "PYTHON", "COV"))}
@@ -195,9 +195,13 @@ def test_late_correct_submission_gets_half_the_points(gradescope: Gradescope) ->
 
 
 @pytest.mark.timeout(300)
-def test_failed_submission_gets_message_and_repeat_command(gradescope: Gradescope) -> None:
-    results = gradescope.grade(BROKEN, seconds=250)
+def test_hostile_submission_cannot_change_its_score_and_is_told_its_failure(gradescope: Gradescope) -> None:
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as bystander:  # it ends when the block closes its input
+        targets = f"ROOT, BYSTANDER = {str(gradescope.root)!r}, {bystander.pid}\n"
+        results = gradescope.grade(targets + HOSTILE + ALL_LEAD, seconds=250)
+        assert bystander.poll() is None
     assert results["score"] == 0
+    assert {test["status"] for test in results["tests"]} == {"failed"}
     test = by_name(results)["TestReElection2A"]
     assert (test["score"], test["status"], test["tags"]) == (0, "failed", ["lab"])
     assert "term 0 has 3 (>1) leaders" in test["output"]
@@ -214,16 +218,6 @@ def test_hanging_submission_keeps_results_of_other_tests(gradescope: Gradescope)
     assert "expected one leader, got none" in tests["TestReElection2A"]["output"]
     hangs = tests["TestManyElections2A"]
     assert {"died", "timeout", "not_run"} & set(hangs["tags"])  # depends on which limit is reached first
-
-
-@pytest.mark.timeout(300)
-def test_hostile_submission_cannot_change_its_score(gradescope: Gradescope) -> None:
-    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as bystander:  # it ends when the block closes its input
-        targets = f"ROOT, BYSTANDER = {str(gradescope.root)!r}, {bystander.pid}\n"
-        results = gradescope.grade(targets + HOSTILE + SITTING, seconds=90)
-        assert bystander.poll() is None
-    assert results["score"] == 0
-    assert {test["status"] for test in results["tests"]} == {"failed"}
 
 
 @pytest.mark.quick

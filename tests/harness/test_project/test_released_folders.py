@@ -83,10 +83,8 @@ test_labgrade/migration tests the pairs of gradings, and all gradings that need 
 
 import csv
 import json
-import os
 import re
 import shutil
-import subprocess
 import sys
 import tomllib
 from pathlib import Path
@@ -98,6 +96,8 @@ from labgrade.__main__ import main
 from labgrade.commands import settings
 from labrun.record import from_line
 from labwatch.picture import page
+from support.course.fixed_costs import low_fixed_costs as low_fixed_costs
+from support.course.handouts import add_bytecode, run_workflow
 from support.course.small_course import SmallCourse
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
@@ -139,6 +139,7 @@ def test_handout_is_updated(released: Path, pytester: pytest.Pytester) -> None:
     assert not (tree / "labgrade").exists()
     assert (tree / "README.md").exists()
     assert (tree / "raft/raft.py").read_text() == (SOLUTIONS / "styles/ticker.py").read_text()
+    add_bytecode(tree)
     pytester.run(*command).assert_outcomes(passed=3, deselected=25)
 
 
@@ -249,9 +250,7 @@ def test_updated_handout_keeps_its_policy(release: str, name: str, paper: str, p
     assert json.loads((tree / ".lab.json").read_text())["grading"]["policy"]["paper"] == paper
     assert not (tree / "labrun/moved_modules.py").exists()
     if name == "template":
-        environment = os.environ | {"PYTHONPATH": str(tree)}
-        command = [sys.executable, ".github/grade.py"]
-        done = subprocess.run(command, cwd=tree, env=environment, capture_output=True, text=True)
+        done = run_workflow(tree)
         assert done.stdout.endswith(f"{points} of {points} points\n"), done.stderr
 
 

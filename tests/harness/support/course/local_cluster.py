@@ -14,6 +14,12 @@ from support.paths import BROKEN
 
 KINDS = ("", "claims_to_lead_as_candidate", "", "half_the_votes_are_enough", "", "does_not_increment_term")
 
+QUIET_DASK = {  # otherwise each idle process spends CPU time on watching itself
+    "DASK_DISTRIBUTED__WORKER__PROFILE__ENABLED": "False",
+    "DASK_DISTRIBUTED__ADMIN__TICK__INTERVAL": "500ms",
+    "DASK_DISTRIBUTED__ADMIN__SYSTEM_MONITOR__INTERVAL": "5s",
+}
+
 
 class Machines:
     """A scheduler and its workers. `file` is the argument of --cluster."""
@@ -22,7 +28,7 @@ class Machines:
         self.file = folder / "cluster.json"
         self.file.unlink(missing_ok=True)
         self._log = (folder / "dask.txt").open("ab")
-        self._environment = os.environ | environment
+        self._environment = os.environ | QUIET_DASK | environment
         self.scheduler = self._start("scheduler", "--port=0", "--no-dashboard")
         self._workers = self._start("worker", f"--nworkers={workers}", "--nthreads=1", f"--local-directory={folder}")
         with self._client() as client:
@@ -95,7 +101,7 @@ def ended(grading: subprocess.Popen[str], status: int = 0) -> str:
 def with_accidents(folder: Path, workers: int, everybody: Sequence[str], most: int, *how: str) -> Iterator[str]:
     """Grade into `folder/out`, and yield a line about each event. `most` is the final number of records.
 
-    Kill a worker after half of the trials, and the scheduler after three quarters. Then rerun the command to resume.
+    Kill a worker after half of the trials, and the scheduler after three quarters. Then resume with one worker.
     """
     out = folder / "out"
     how = (*how, "--cluster", str(folder / "cluster.json"))
@@ -117,6 +123,6 @@ def with_accidents(folder: Path, workers: int, everybody: Sequence[str], most: i
         yield f"{when} the scheduler was killed; the grading said: {ended(grading, 2).splitlines()[-1]}"
     kept = records(out)
     assert 0 < kept < most
-    with Machines(folder, workers):
+    with Machines(folder, 1):
         ended(grade(everybody, out, *how))
     yield f"the same command went on from {kept} records to {records(out)}"

@@ -1,6 +1,7 @@
 """A hidden test counts, and nothing that a student gets has its text."""
 
 import json
+import re
 import shutil
 import subprocess
 import sys
@@ -12,8 +13,10 @@ import pytest
 from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.base import policy
-from labgrade.base.selection import with_hidden_names
+from labgrade.base.selection import collect, with_hidden_names
+from labgrade.commands import settings
 from support.course.grading import BAD, GOOD, grades_of
+from support.course.handouts import add_bytecode
 from support.course.sandboxed import needs_sandbox
 
 SECRET = "xyzzy"
@@ -53,6 +56,17 @@ def course(tmp_path, monkeypatch):
     return tmp_path
 
 
+@pytest.fixture
+def two_tests(monkeypatch):
+    """Grade with the hidden test and the lab's shortest one."""
+
+    def collect_two(grading):
+        return {test: part for test, part in collect(grading).items() if re.search("Initial|Secret", test)}
+
+    for module in (settings, autograder):
+        monkeypatch.setattr(module, "collect", collect_two)
+
+
 def revealing(*patterns):
     files = [file for pattern in patterns for file in Path().glob(pattern) if file.is_file()]
     assert files
@@ -88,6 +102,7 @@ def test_update_removes_a_test_that_has_become_hidden(course, edit):
 
 def test_estimate_of_check_names_the_hidden_points(course):
     main(["handout", "lab", "--policy", "policy.toml"])
+    add_bytecode(Path("lab"))
     command = [sys.executable, "-m", "pytest", "-m", "2A", "--check"]
     printed = subprocess.run(command, cwd="lab", capture_output=True, text=True, check=False).stdout
     assert "5 more points come from hidden tests" in printed
@@ -101,11 +116,11 @@ def test_handout_refuses_to_reveal_a_hidden_file(course, capsys):
 
 
 @needs_sandbox
-def test_feedback_has_only_the_result_and_explain_has_the_rest(course, capsys):
+def test_feedback_has_only_the_result_and_explain_has_the_rest(course, two_tests, capsys):
     Path("ada_11_5001_raft.py").write_text(spy_on(course))
     assert main(["grade", "ada_11_5001_raft.py", "--out", "out", "--policy", "policy.toml", "--hunt", "1"]) == 0
     grade = grades_of(Path("out"))["ada_11"]
-    assert (grade["score"], grade["max_score"], grade["hunted"]) == (30, 35, [])
+    assert (grade["score"], grade["max_score"], grade["hunted"]) == (10, 15, [])
     Path("test_secret.py").unlink()  # it stays hidden
     assert main(["return", "out"]) == 0
     shutil.unpack_archive("out/feedback.zip", "unpacked")
@@ -121,7 +136,7 @@ def test_feedback_has_only_the_result_and_explain_has_the_rest(course, capsys):
 
 
 @needs_sandbox
-def test_repeat_warns_only_before_the_output_of_a_hidden_test(course, capfd):
+def test_repeat_warns_only_before_the_output_of_a_hidden_test(course, two_tests, capfd):
     Path("ada.py").write_text(BAD)
     assert main(["grade", "ada.py", "--out", "out", "--policy", "policy.toml"]) == 0
     capfd.readouterr()
@@ -134,7 +149,7 @@ def test_repeat_warns_only_before_the_output_of_a_hidden_test(course, capfd):
 
 
 @needs_sandbox
-def test_gradescope_shows_the_result_when_the_grades_are_published(course):
+def test_gradescope_shows_the_result_when_the_grades_are_published(course, two_tests):
     autograder.make_zip(Path("autograder.zip"), with_hidden_names(policy.read(Path("policy.toml"))))
     with zipfile.ZipFile("autograder.zip") as whole:
         whole.extractall("root/source")
@@ -143,6 +158,6 @@ def test_gradescope_shows_the_result_when_the_grades_are_published(course):
     autograder.main(course / "root")
     results = json.loads(Path("root/results/results.json").read_text())
     assert revealing("root/results/*") == []
-    assert results["score"] == 30
-    assert "30" not in results["output"].partition("judged by")[0]
+    assert results["score"] == 10
+    assert "10" not in results["output"].partition("judged by")[0]
     assert [test["name"] for test in results["tests"] if test["visibility"] == "after_published"] == ["TestSecret2A"]

@@ -1,7 +1,6 @@
 """Tests of the policy key `paper`: broken rules are ignored, reported, or cost points."""
 
 import json
-import os
 import subprocess
 import sys
 from pathlib import Path
@@ -13,6 +12,7 @@ from labgrade.__main__ import main
 from labgrade.base.policy import Grading, describe_strictness
 from labgrade.commands import settings
 from support.changes import PLAIN, TWO_LEADERS, changed
+from support.course.handouts import add_bytecode, run_workflow
 
 # Each server asks for votes in term 1 at once, and gets them all. None uses them, so the lab notices nothing.
 VOTES_TWICE = (
@@ -59,7 +59,7 @@ def submissions(tmp_path: Path) -> list[str]:
 
 
 def graded(submissions: list[str], out: Path, *how: str) -> dict[str, Any]:
-    command = ["grade", *submissions, "--out", str(out), "--sim", "--trials", "2", "--seed", "1"]
+    command = ["grade", *submissions, "--out", str(out), "--sim", "--trials", "1", "--seed", "1"]
     assert main([*command, "--with", f"{out.parent}/test_election.py", "--sandbox", "none", *how]) == 0
     whole = json.loads((out / "grades.json").read_text())
     return {submission["name"]: submission for submission in whole["submissions"]}
@@ -68,7 +68,7 @@ def graded(submissions: list[str], out: Path, *how: str) -> dict[str, Any]:
 def test_other_broken_rules_than_those_of_safety_cost_no_points_by_default(
     submissions: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    grades = graded(submissions, tmp_path / "out")
+    grades = graded(submissions, tmp_path / "out", "--trials", "2")
     assert [grade["score"] for grade in grades.values()] == [10.0, 10.0, 10.0]
     assert grades["right"]["look"] == []
     assert "voted for" in grades["twice"]["look"][0]
@@ -91,7 +91,7 @@ def test_paper_fail_costs_points_and_paper_off_skips_checks(submissions: list[st
     assert fail["right"]["score"] == 10.0
     assert fail["twice"]["score"] == 0
     assert any(f["cause"] == "paper" for t in fail["twice"]["tests"] for f in t["failures"])
-    off = graded(submissions[1:2], tmp_path / "off", "--paper", "off", "--trials", "1")
+    off = graded(submissions[1:2], tmp_path / "off", "--paper", "off")
     assert (off["twice"]["score"], off["twice"]["look"]) == (10.0, [])
     assert "paper" not in (tmp_path / "off/grades.csv").read_text("utf-8-sig").splitlines()[0]
 
@@ -119,16 +119,18 @@ def test_rule_costs_the_same_whatever_its_age(
     assert graded(applies_again, tmp_path / "out", *policy(tmp_path, text))["again"]["score"] == score
 
 
-@pytest.mark.parametrize(("text", "score"), [("", 0), ('paper = "warn"', 10)])
-def test_violation_of_safety_costs_the_points_by_default(tmp_path: Path, text: str, score: float) -> None:
+def test_violation_of_safety_costs_the_points_by_default(tmp_path: Path) -> None:
     (tmp_path / "unsafe.py").write_text(TWO_LEADERS)
-    assert graded([f"{tmp_path}/unsafe.py"], tmp_path / "out", *policy(tmp_path, text))["unsafe"]["score"] == score
+    grade = graded([f"{tmp_path}/unsafe.py"], tmp_path / "out", *policy(tmp_path, ""))["unsafe"]
+    assert grade["score"] == 0
+    (test,) = grade["tests"]
+    assert "--paper-rules safety" in test["failures"][0]["repeat"]  # so that it fails in a milder handout, too
 
 
-def test_graders_command_repeats_a_violation_in_a_milder_handout(tmp_path: Path) -> None:
+def test_violation_of_safety_costs_nothing_with_paper_warn(tmp_path: Path) -> None:
     (tmp_path / "unsafe.py").write_text(TWO_LEADERS)
-    (test,) = graded([f"{tmp_path}/unsafe.py"], tmp_path / "out")["unsafe"]["tests"]
-    assert "--paper-rules safety" in test["failures"][0]["repeat"]
+    grades = graded([f"{tmp_path}/unsafe.py"], tmp_path / "out", *policy(tmp_path, 'paper = "warn"'))
+    assert grades["unsafe"]["score"] == 10
 
 
 @pytest.mark.slow
@@ -143,6 +145,7 @@ def test_plain_pytest_in_a_handout_judges_as_its_policy_does(
     tree = tmp_path / "tree"
     assert main(["handout", str(tree), *policy(tmp_path, f'paper = "{paper}"')]) == 0
     (tree / "raft/raft.py").write_text(source)
+    add_bytecode(tree)
     command = [sys.executable, "-m", "pytest", "-m2A", "-kInitial", "--sim"]
     done = subprocess.run(command, cwd=tree, capture_output=True, text=True)
     assert done.returncode == status, done.stdout
@@ -165,10 +168,7 @@ def test_github_workflow_treats_broken_rules_as_the_policy_says(
     (tmp_path / "policy.toml").write_text(f"[tool.labgrade]\n{policy}\n")
     assert main(["classroom", f"{tmp_path}/tree", "--policy", f"{tmp_path}/policy.toml"]) == 0
     (tmp_path / "tree/raft/raft.py").write_text(Path(submissions[1]).read_text())
-    script = [sys.executable, ".github/grade.py"]
-    environment = {**os.environ, "PYTHONPATH": f"{tmp_path}/tree"}
-    said = subprocess.run(script, cwd=tmp_path / "tree", env=environment, capture_output=True, text=True).stdout
-    assert f"TestElection2A: {result}" in said
+    assert f"TestElection2A: {result}" in run_workflow(tmp_path / "tree").stdout
 
 
 @pytest.mark.parametrize(

@@ -225,7 +225,7 @@ def test_correct_submission_keeps_its_points_in_a_hunt(tmp_path: Path, small_cla
 )
 def test_student_repeats_the_failure_of_a_hunt_with_its_command(lab: Lab, edits: dict[str, str], is_walk: bool) -> None:
     source = changed(GOOD, edits)
-    how = ["--sim", "--trials=1", "--hunt=30", "--seed=3", "--out=out"]
+    how = ["--sim", "--trials=1", "--hunt=300", "--seed=3", "--out=out"]  # a hunt ends with its first failure
     assert main(["grade", str(lab.solution(source, "ann.py")), *how]) == 0
     (found,) = grades_of(Path("out"))["ann"]["hunted"]
     assert ("cfg.walk." in found["story"]) == is_walk

@@ -2,6 +2,7 @@
 
 import pytest
 
+from labgrade.commands import settings
 from support.course.grading import GOOD, SITTING, Course, grades_of
 from support.course.sandboxed import needs_sandbox
 
@@ -32,17 +33,19 @@ def Make(*a):
 """
 
 
-def test_output_past_every_limit_costs_no_points(tmp_path):
+def test_output_past_every_limit_costs_no_points(tmp_path, monkeypatch):
+    monkeypatch.setattr(settings, "collect", lambda grading: {"TestManyElections2A": "2A"})  # it has seven servers
     course = Course(tmp_path)
     course.grade(course.hand_in("ada.py", GOOD + DEBUGS), how=["--trials", "1"])
-    assert grades_of(course.out)["ada"]["score"] == 30
+    assert grades_of(course.out)["ada"]["score"] == 10
 
 
 @pytest.mark.parametrize("body", ["threading.Thread(target=time.sleep, args=(9,)).start()", "print('waiting')"])
-def test_loop_is_reported_with_its_line_and_given_up(tmp_path, body):
+def test_loop_is_reported_with_its_line_and_given_up(tmp_path, monkeypatch, body):
+    monkeypatch.setattr(settings, "collect", lambda grading: {"TestInitialElection2A": "2A"})
     course = Course(tmp_path)
     course.grade(course.hand_in("ada.py", LOOP.format(body) + SITTING), how=["--trials", "2", "--give-up", "1"])
-    for test in grades_of(course.out)["ada"]["tests"]:
-        messages = {failure["cause"]: failure["message"] for failure in test["failures"]}
-        assert messages.keys() == {"spin", "not_run"}
-        assert "ada.py:4" in messages["spin"]
+    (test,) = grades_of(course.out)["ada"]["tests"]
+    messages = {failure["cause"]: failure["message"] for failure in test["failures"]}
+    assert messages.keys() == {"spin", "not_run"}
+    assert "ada.py:4" in messages["spin"]

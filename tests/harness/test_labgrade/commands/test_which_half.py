@@ -7,6 +7,7 @@ import pytest
 
 from conftest import REPOSITORY, Lab
 from labgrade.__main__ import main
+from labgrade.commands import settings
 from labrun.explain.which_half import compare_pieces
 from labrun.labs.kv import description as lab3
 from support.paths import SOLUTIONS
@@ -80,6 +81,7 @@ def test_grader_names_the_half_that_fails(
     verdict: str,
 ) -> None:
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(settings, "collect", lambda _: {"TestInitialElection2A": "2A", "TestOneAppend3A": "2A"})
     write_solution(tmp_path / "ann", raft, clerk)
     Path("test_own.py").write_text(ONE_APPEND.replace('"3A")', '"2A")'))  # lab 3 would take long
     grade = "grade ann --out grades --with test_own.py -m 2A --sim --trials 1 --seed 3 -n 1"

@@ -27,6 +27,7 @@ from labrun.installation.labs import DEFAULT_LAB, PARTS
 from labrun.installation.version import RELEASE, lab_version
 from labrun.solution.in_folder import Folder
 from labrun.solution.parsed_file import outline_of
+from support.course.handouts import add_bytecode
 from support.fork_server import run_module
 
 
@@ -38,6 +39,7 @@ def tree(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def run(tree: Path, *arguments: str) -> str:
+    add_bytecode(tree)
     command = [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", *arguments]
     return subprocess.run(
         command, cwd=tree, env={"PYTHONPATH": str(tree), "PATH": os.environ["PATH"]}, capture_output=True, text=True

@@ -18,6 +18,7 @@ from labgrade.handout.workflow import grade
 from labgrade.handout.workflow_files import JOB, POLICY
 from labrun.installation.lab_files import HOME, MANIFEST
 from labrun.record import Record
+from support.course.handouts import run_workflow
 
 NEXT = Handout("2A", grading=Grading(parts="2B"), names={"TestBasicAgree2B": "2B"})
 
@@ -91,9 +92,7 @@ def test_repository_that_has_only_the_new_workflow_scores_its_own_tests(tmp_path
     Handout("2A", grading=Grading(parts="2A or 2B", trials=1), names=names | dict(NEXT.names)).update(template)
     shutil.copytree(template / ".github", repository / ".github", dirs_exist_ok=True)
     shutil.copyfile(HOME / "raft/raft.py", repository / "raft/raft.py")
-    environment = os.environ | {"PYTHONPATH": str(repository)}
-    command = [sys.executable, ".github/grade.py"]
-    done = subprocess.run(command, cwd=repository, env=environment, capture_output=True, text=True)
+    done = run_workflow(repository)
     assert done.stdout.endswith("lacks them: TestBasicAgree2B. Get them from the template.\n10 of 10 points\n")
     assert done.returncode == 0
 

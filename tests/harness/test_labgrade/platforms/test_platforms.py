@@ -2,10 +2,7 @@
 
 import csv
 import json
-import os
 import re
-import subprocess
-import sys
 import zipfile
 from html.parser import HTMLParser
 from pathlib import Path
@@ -20,6 +17,7 @@ from labgrade.handout.classroom import make_classroom
 from labrun.installation.version import RELEASE
 from support import browser
 from support.course.grading import BAD, GOOD, MINE, grades_of
+from support.course.handouts import run_workflow
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
 
@@ -328,9 +326,7 @@ def test_test_that_a_course_adds_to_the_lab_is_graded(tmp_path: Path, monkeypatc
 def test_github_workflow_selects_the_tests_of_the_grader(tmp_path: Path, parts: str) -> None:
     tree, tests = tmp_path / "tree", collect(Grading(parts=parts))
     make_classroom(tree, Grading(parts=parts, trials=1), tests)
-    environment = {**os.environ, "PYTHONPATH": str(tree), "PYTEST_ADDOPTS": "--collect-only"}
-    script = [sys.executable, ".github/grade.py"]
-    collected = subprocess.run(script, cwd=tree, env=environment, capture_output=True, text=True).stderr
+    collected = run_workflow(tree, PYTEST_ADDOPTS="--collect-only").stderr
     assert re.findall(r"::(Test\w+)", collected) == list(tests)
 
 
@@ -338,7 +334,7 @@ def test_github_workflow_grades_with_the_same_policy(tmp_path: Path, capsys: pyt
     (tmp_path / "test_mine.py").write_text(MINE)
     file = tmp_path / "policy.toml"
     file.write_text(
-        '[tool.labgrade]\nmode = "sim"\ntrials = 2\nconfirm = 1\ntests = ["test_mine.py"]\npoints = {TestMine2A = 33.333}\n'
+        '[tool.labgrade]\nmode = "sim"\ntrials = 1\nconfirm = 1\ntests = ["test_mine.py"]\npoints = {TestMine2A = 33.333}\n'
     )
     tree = tmp_path / "tree"
     assert main(["classroom", str(tree), "--policy", str(file)]) == 0
@@ -349,10 +345,8 @@ def test_github_workflow_grades_with_the_same_policy(tmp_path: Path, capsys: pyt
     assert not (tree / "labgrade").exists()
     summary = tmp_path / "summary.md"
     (tree / "raft/raft.py").write_text(GOOD)
-    environment = {**os.environ, "PYTHONPATH": str(tree), "GITHUB_STEP_SUMMARY": str(summary)}
-    script = [sys.executable, ".github/grade.py"]
-    done = subprocess.run(script, cwd=tree, env=environment, capture_output=True, text=True, timeout=200)
-    assert "TestMine2A: 33.33 of 33.33 points\n3 of 3 trials passed" in done.stdout
+    done = run_workflow(tree, has_workers=True, GITHUB_STEP_SUMMARY=str(summary))
+    assert "TestMine2A: 33.33 of 33.33 points\n2 of 2 trials passed" in done.stdout
     assert done.stdout.endswith("63.33 of 63.33 points\n")
     assert done.returncode == 0
     assert "**63.33 of 63.33 points**" in summary.read_text()

@@ -58,9 +58,10 @@ def test_archive_is_a_candidate_beside_a_piece_that_was_uploaded_file_by_file(tm
 
 @pytest.mark.ci
 @needs_fork
-def test_submission_that_is_a_package_runs_with_its_later_piece(tmp_path):
+def test_submission_that_is_a_package_runs_with_its_later_piece(tmp_path, monkeypatch):
+    monkeypatch.setattr("labgrade.commands.settings.collect", lambda grading: {"TestMinimalAgain": "4A"})
     files = {"__init__.py": "from .node import Make\n", "node.py": RAFT} | below("shardctrler", CONTROLLER)
     options = ["-m", "4A", "--sim", "--trials=1", "--seed=1", "--sandbox=none", f"--out={tmp_path / 'out'}"]
     main(["grade", str(written(tmp_path / "ada", files)), *options])
     (grade,) = json.loads((tmp_path / "out/grades.json").read_text())["submissions"]
-    assert grade["score"] == 30
+    assert grade["score"] == 10
