@@ -6,7 +6,7 @@ from unittest.mock import patch
 import pytest
 
 from labgrade import __main__ as command_line
-from support.course.fixed_costs import low_fixed_costs as low_fixed_costs
+from support.course.speedups.fixed_costs import low_fixed_costs as low_fixed_costs
 
 
 @pytest.fixture(autouse=True, scope="session")

@@ -96,9 +96,9 @@ from labgrade.__main__ import main
 from labgrade.commands import settings
 from labrun.record import from_line
 from labwatch.picture import page
-from support.course.fixed_costs import low_fixed_costs as low_fixed_costs
-from support.course.handouts import add_bytecode, run_workflow
 from support.course.small_course import SmallCourse
+from support.course.speedups.fixed_costs import low_fixed_costs as low_fixed_costs
+from support.course.speedups.handouts import add_bytecode, run_workflow
 from support.fork_server import run_module
 from support.paths import SOLUTIONS
 from support.released import RELEASES, unpack

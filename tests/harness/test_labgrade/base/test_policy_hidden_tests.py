@@ -16,8 +16,8 @@ from labgrade.base import policy
 from labgrade.base.selection import collect, with_hidden_names
 from labgrade.commands import settings
 from support.course.grading import BAD, GOOD, grades_of
-from support.course.handouts import add_bytecode
 from support.course.sandboxed import needs_sandbox
+from support.course.speedups.handouts import add_bytecode
 
 SECRET = "xyzzy"
 TEST = f"""

@@ -12,7 +12,7 @@ from labgrade.__main__ import main
 from labgrade.base.policy import Grading, describe_strictness
 from labgrade.commands import settings
 from support.changes import PLAIN, TWO_LEADERS, changed
-from support.course.handouts import add_bytecode, run_workflow
+from support.course.speedups.handouts import add_bytecode, run_workflow
 
 # Each server asks for votes in term 1 at once, and gets them all. None uses them, so the lab notices nothing.
 VOTES_TWICE = (

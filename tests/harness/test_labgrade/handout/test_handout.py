@@ -27,7 +27,7 @@ from labrun.installation.labs import DEFAULT_LAB, PARTS
 from labrun.installation.version import RELEASE, lab_version
 from labrun.solution.in_folder import Folder
 from labrun.solution.parsed_file import outline_of
-from support.course.handouts import add_bytecode
+from support.course.speedups.handouts import add_bytecode
 from support.fork_server import run_module
 
 

@@ -18,7 +18,7 @@ from labgrade.handout.workflow import grade
 from labgrade.handout.workflow_files import JOB, POLICY
 from labrun.installation.lab_files import HOME, MANIFEST
 from labrun.record import Record
-from support.course.handouts import run_workflow
+from support.course.speedups.handouts import run_workflow
 
 NEXT = Handout("2A", grading=Grading(parts="2B"), names={"TestBasicAgree2B": "2B"})
 

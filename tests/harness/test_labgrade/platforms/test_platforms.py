@@ -17,9 +17,9 @@ from labgrade.handout.classroom import make_classroom
 from labrun.installation.version import RELEASE
 from support import browser
 from support.course.grading import BAD, GOOD, MINE, grades_of
-from support.course.handouts import run_workflow
 from support.course.instant_judge import judge_at_once
 from support.course.sandboxed import needs_sandbox
+from support.course.speedups.handouts import run_workflow
 
 pytestmark = [
     needs_sandbox,

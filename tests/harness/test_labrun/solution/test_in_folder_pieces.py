@@ -15,9 +15,9 @@ from labrun.explain.which_half import compare_pieces
 from labrun.labs.kv.description import SERVICE
 from labrun.labs.shards.description import CONTROLLER, SHARDED_LAB, SHARDED_SERVICE
 from labrun.solution.locate import SolutionError, find
-from support.course.fixed_costs import low_fixed_costs as low_fixed_costs
 from support.course.grading import grades_of
 from support.course.shard_pieces import ONE_JOIN, RAFT, all_pieces, piece, with_package_imports
+from support.course.speedups.fixed_costs import low_fixed_costs as low_fixed_costs
 from support.course.submissions import folder, zipped
 
 pytestmark = pytest.mark.quick

@@ -25,7 +25,7 @@ from typing import Any, NoReturn
 
 from support import fork_server
 
-HARNESS = str(Path(__file__).parents[2])
+HARNESS = str(Path(__file__).parents[3])
 MAX_MESSAGE = 1 << 20  # bytes
 
 

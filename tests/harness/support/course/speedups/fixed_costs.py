@@ -19,7 +19,7 @@ from labgrade.running import launch
 from labgrade.sandbox import process
 from labrun.check.worker.exchange import CollectedTests
 from labrun.solution.parsed_file import ParsedFile
-from support.course.forked_pytest import ForkingSubprocess
+from support.course.speedups.forked_pytest import ForkingSubprocess
 
 _list_tests, _listings = selection._list_tests, {}
 _names_in_project, _names = package_files._names_in_project, {}

@@ -1,0 +1,1 @@
+"""Ways to run the grader and its handouts in less CPU time."""
