@@ -14,7 +14,7 @@ import pytest
 from conftest import REPOSITORY, Lab
 from labrun.explain.reruns import repeat
 from labrun.record import from_line, without_numbers
-from labrun.run.trial_run import new_run
+from labrun.run.trial_run import new_run, run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings
 from labrun.solution.pinned_files import digest_of
 from labrun.solution.solutions import Solutions
@@ -23,14 +23,25 @@ from labwatch.journal import KINDS, as_json
 from raft.config import Config
 from support.changes import INHERITED, PASSES_ON_A_HEARTBEAT, changed
 from support.paths import BROKEN
+from support.seeds import first_run
 from support.solutions import solutions
-from support.virtual_trials import run_failing, run_or_raise
+from support.virtual_trials import run_failing, run_or_raise, trial_of
 
 RAFT = REPOSITORY / "raft/raft.py"
 
 
 def of(file: Path) -> Solutions:
     return solutions(file)
+
+
+def seed_of_false_leaders(trials: int = 1) -> int:
+    """Return the first of some consecutive seeds with which half_the_votes_are_enough fails TestReElection2A."""
+
+    def fails(seed: int) -> bool:
+        result = run_trial(trial_of(BROKEN / "half_the_votes_are_enough.py", "TestReElection2A", seed))
+        return "claims to be leader" in str(result.error)
+
+    return first_run(lambda seed: seed, lambda first: all(map(fails, range(first, first + trials))))
 
 
 def virtual(raft: Path, test: str = "TestReElection2A", **how: Any) -> TrialSettings:
@@ -142,8 +153,9 @@ def test_rules_can_be_checked_after_the_world_is_closed() -> None:
 @pytest.mark.parametrize("paper", ["off", "fail"])
 def test_repetition_of_a_failure_gives_the_same_journal(paper: str) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
-    first = run_failing(virtual(raft, paper=paper), Exception, match="claims to be leader")
-    kept = run_failing(virtual(raft, keep_journal=True), Exception, match="claims to be leader")
+    trial = raft, "TestReElection2A", seed_of_false_leaders()
+    first = run_failing(trial_of(*trial, paper=paper), Exception, match="claims to be leader")
+    kept = run_failing(trial_of(*trial, keep_journal=True), Exception, match="claims to be leader")
     assert first.journal is None
     repeated = repeat(first, LabTest())
     assert not repeated.difference
@@ -231,8 +243,9 @@ def journal_in(lab: Lab, name: str) -> list[dict[str, Any]]:
 @pytest.mark.release
 def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
-    lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "5", "--report", "out")
-    names = [f"logs/TestReElection2A-seed{seed}.jsonl" for seed in range(1, 4)]
+    seed = seed_of_false_leaders(5)
+    lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", seed, "--trials", "5", "--report", "out")
+    names = [f"logs/TestReElection2A-seed{seed + trial}.jsonl" for trial in range(3)]
     records = list(map(from_line, (lab.pytester.path / "out/records.jsonl").read_bytes().splitlines()))
     assert [record.journal for record in records] == [*names, None, None]
     assert sorted(lab.pytester.path.glob("out/logs/*.jsonl")) == [lab.pytester.path / "out" / name for name in names]
@@ -247,13 +260,13 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
     heartbeats = [event for event in events if event.get("method") == "Raft.AppendEntries"]
     assert terms_led == {(event["server"], event["args"]["Term"]) for event in heartbeats}
     del header["cause_period"]
-    assert header.pop("first_cause")["servers"] == [0]
+    assert header.pop("first_cause")["servers"] == [int(re.search(r"server (\d)", records[1].causes[0])[1])]
     assert header == {
         "schema": 1,
         "events": said,
         "dropped": 0,
         "test": "TestReElection2A",
-        "seed": 2,
+        "seed": seed + 1,
         "mode": "virtual",
         "solution": str(raft),
         "digest": digest_of(raft),
@@ -279,7 +292,7 @@ def test_report_contains_journals_of_first_equal_failures(lab: Lab) -> None:
 
 @pytest.mark.release
 def test_report_contains_journals_of_failed_tests_only(lab: Lab) -> None:
-    raft = BROKEN / "half_the_votes_are_enough.py"
+    raft = BROKEN / "needs_all_votes.py"
     lab.run("-m", "2A", "-k", "Initial or ReElect", "--raft", raft, "--sim", "--seed", "1", "--report", "out")
     records = map(from_line, (lab.pytester.path / "out/records.jsonl").read_bytes().splitlines())
     assert {record.passed: bool(record.journal) for record in records} == {True: False, False: True}
@@ -340,7 +353,10 @@ def test_broken_rule_in_a_passed_test_gives_a_warning(lab: Lab, how: list[str]) 
 @pytest.mark.release
 def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
-    result = lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", "1", "--trials", "2")
+    result = first_run(
+        lambda seed: lab.run("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--seed", seed, "--trials", "2"),
+        lambda result: "broken: servers " in result.stdout.str(),
+    )
     result.stdout.fnmatch_lines(["*- the paper's rules -*", "broken: servers * both acted as leader of term *"])
 
 
@@ -352,7 +368,8 @@ def test_unexplained_broken_rule_has_its_own_section(lab: Lab) -> None:
 )
 def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -> None:
     raft = BROKEN / "half_the_votes_are_enough.py"
-    args = ("-m", "2A", "-k", "ReElect", "--raft", raft, "--seed", "1", *how)
+    seed = seed_of_false_leaders()
+    args = ("-m", "2A", "-k", "ReElect", "--raft", raft, "--seed", seed, *how)
     result = lab.run(*args, "--columns", "--report", "out")
     result.stdout.fnmatch_lines(
         [
@@ -363,10 +380,10 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
         ]
     )
     result.stdout.no_fnmatch_line("*\033*")
-    head, _, table = (lab.pytester.path / "out/logs/TestReElection2A-seed1.txt").read_text().partition("\n\n")
+    head, _, table = (lab.pytester.path / f"out/logs/TestReElection2A-seed{seed}.txt").read_text().partition("\n\n")
     (title, *_, repeat), lines = head.splitlines(), table.splitlines()
     failure = "expected no leader" if how else "expected no leader|term \\d+ has"  # real threads may also split a vote
-    assert re.match(f"TestReElection2A, seed 1: ({failure})", title)
+    assert re.match(f"TestReElection2A, seed {seed}: ({failure})", title)
     assert repeat.startswith("repeat with: pytest -m 2A -k TestReElection2A")
     assert "server 0" in lines[0]
     assert any("PAPER: server" in line for line in lines)
@@ -374,10 +391,12 @@ def test_columns_option_prints_and_saves_a_time_line(lab: Lab, how: list[str]) -
 
 @pytest.mark.release
 def test_columns_are_coloured_only_on_a_terminal(lab: Lab) -> None:
-    args = ("-m", "2A", "-k", "ReElect", "--sim", "--raft", BROKEN / "half_the_votes_are_enough.py", "--seed", "1")
+    raft = BROKEN / "half_the_votes_are_enough.py"
+    seed = seed_of_false_leaders()
+    args = ("-m", "2A", "-k", "ReElect", "--sim", "--raft", raft, "--seed", seed)
     shown = lab.run(*args, "--columns", "--color=yes", "--report", "out").stdout.str()
     assert "\033[1;32mLEADER\033[0m of term 1" in shown
-    assert "\033" not in (lab.pytester.path / "out/logs/TestReElection2A-seed1.log").read_text()
+    assert "\033" not in (lab.pytester.path / f"out/logs/TestReElection2A-seed{seed}.log").read_text()
     assert "what happened" not in lab.run(*args).stdout.str()
 
 
@@ -389,7 +408,7 @@ def test_run_continues_if_the_journal_cannot_be_written(lab: Lab) -> None:
         "def odd(*args, **kwargs): raise ZeroDivisionError\n"
         "module.TrialReport._write_journal, timeline.columns = full, odd\n"
     )
-    raft = BROKEN / "half_the_votes_are_enough.py"
+    raft = BROKEN / "needs_all_votes.py"
     args = ("-m", "2A", "-k", "ReElect", "--raft", raft, "--sim", "--columns", "--report", "out")
     result = lab.run("-p", "conftest", *args)
     result.assert_outcomes(failed=1)

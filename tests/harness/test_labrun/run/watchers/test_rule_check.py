@@ -123,11 +123,13 @@ def test_only_safety_changes_gos_verdict_and_asking_for_two_leaders_leaves_the_r
 
 
 def test_failure_of_gos_check_keeps_its_message(lab: Lab) -> None:
-    raft = BROKEN / "half_the_votes_are_enough.py"
-    seed = seed_with("expected no leader", raft.name, "TestReElection2A")
-    lab.run("-m2A", "-kReElection", "--raft", raft, "--sim", f"--seed={seed}", "--report=out")
-    (trial,) = json.loads((lab.pytester.path / "out/results.json").read_text())["trials"]
-    assert (trial["cause"], trial["broken_rules"][0]) == ("lab", "leader without a majority")
+    def run(seed: int) -> dict[str, Any]:
+        raft, out = BROKEN / "half_the_votes_are_enough.py", lab.pytester.path / f"out{seed}"
+        lab.run("-m2A", "-kReElection", "--raft", raft, "--sim", f"--seed={seed}", f"--report={out}")
+        (trial,) = json.loads((out / "results.json").read_text())["trials"]
+        return trial
+
+    trial = first_run(run, lambda t: t["cause"] == "lab" and t["broken_rules"][:1] == ["leader without a majority"])
     assert trial["message"].startswith("expected no leader")
 
 
