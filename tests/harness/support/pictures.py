@@ -20,7 +20,7 @@ from labwatch.picture.data import PictureData
 from labwatch.picture.header import Head
 from labwatch.stored_journal import read_events
 from support.browser import Page
-from support.fake_trial import FakeTrial
+from support.fakes.trial import FakeTrial
 from support.fork_server import run_module
 from support.observed_trial import ObservedTrial
 

@@ -17,7 +17,7 @@ from labwatch import Journal
 from labwatch import journal as j
 from labwatch.groups import GroupView
 from labwatch.trial_model import CallModel
-from support.fake_trial import FakeTrial
+from support.fakes.trial import FakeTrial
 from support.observed_trial import LAB
 from support.paths import BROKEN
 

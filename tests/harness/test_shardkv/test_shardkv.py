@@ -118,7 +118,8 @@ def test_hang_lists_the_same_threads_with_isolated_servers(tmp_path: Path) -> No
         settings = TrialSettings(Solutions.of(*pieces), file, "TestHang", 1, isolate=isolate)
         result = run_failing(settings, match="has not returned")
         threads = [step.split(None, 2)[2] for step in result.trial.events if step.kind == "thread"]
-        lists.append([line for line in threads if "server 3" in line])
+        # The two runs differ, and so do the requests for votes that are under way at their ends.
+        lists.append([line for line in threads if "server 3" in line and "askForVote" not in line])
         assert not any("MainThread" in line for line in threads)
         assert threads[-1].endswith("more threads, at lines where each server of its group waits")
     assert any(line.startswith("server 3 applier: in ShardKV.applier") for line in lists[1])

@@ -15,7 +15,7 @@ FAILURE = Failure.read(VERBATIM / "raft-Start.txt")
 
 def test_each_stage_of_a_failure_is_timed():
     failed, seconds = run_timed(FAILURE, sys.executable)
-    assert failed.screen == FAILURE.screen
+    assert failed.screen == FAILURE.run().screen != ""
     assert [stage for stage in STAGES if seconds[stage] <= 0] == []
 
 

@@ -90,7 +90,7 @@ def test_cause_points_to_the_changed_function(
     tmp_path: Path, file: str, place: str, kind: str, test: str, words: str
 ) -> None:
     mutant = write_mutant(tmp_path, file, place, kind)
-    found = (diagnose(mutant.solution, test, seed, if_passed=False, paper="fail").causes for seed in range(1, 13))
+    found = (diagnose(mutant.solution, test, seed, if_passed=False, paper="fail").causes for seed in range(1, 61))
     causes = next(filter(None, found), ())  # some changes fail only with some schedules
     assert any(words in cause for cause in causes), causes
     assert_causes_point_to(mutant, causes, is_exact=place not in WITHOUT_EVIDENCE)

@@ -20,7 +20,7 @@ from labrun.stored_finding import ShownCode
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.highlights import Highlight
-from support.fake_recording import Program
+from support.fakes.recording import Program
 
 pytestmark = pytest.mark.quick
 

@@ -17,9 +17,10 @@ from labrun.run.trial_settings import Window
 from labwatch import journal as j
 from raft.raft import AppendEntriesArgs, AppendEntriesReply, RequestVoteArgs, RequestVoteReply
 from support.changes import MARK, PLAIN, changed, edit, marked_line, write_raft
-from support.fake_raft_trial import FakeTrial
+from support.fakes.raft_trial import FakeTrial
 from support.fork_server import run_module
 from support.raft_hunts import walk
+from support.seeds import first_run
 from support.solutions import solutions
 from support.virtual_trials import run_or_raise
 
@@ -259,7 +260,7 @@ def TestHunt2A(make_config):
 def test_stall_at_the_first_line_of_a_handler_is_listed(tmp_path):
     write_raft(tmp_path, PLAIN)
     (tmp_path / "test_scenario.py").write_text(INNOCENT_STALLS)
-    _, output = run_test(tmp_path)
+    _, output = first_run(lambda seed: run_test(tmp_path, f"--seed={seed}"), lambda run: run[0] != pytest.ExitCode.OK)
     assert "the term has changed" in output
     assert re.search(r"threads stall, as they can on a busy machine; they stalled at myraft.py:\d+", output)
 

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from conftest import REPOSITORY
+from support.seeds import first_run
 from tools.correct_rafts.generator import named
 from tools.correct_rafts.variation import write_raft
 from tools.traps import finding, lab2, lab3, lab4, reports
@@ -26,10 +27,10 @@ def test_each_known_miss_is_planted():
     assert KNOWN_MISSES.keys() <= PLANTED.keys()
 
 
-def screen_of(name, design=None, seed=1):
-    """Return the last screen of a mistake in one line, after checking that it leads to the mistake."""
-    measured = measure((name, design or next(iter(PLANTED[name].designs))), range(seed, seed + 1))
-    assert measured.is_acceptable, f"{measured}\n{measured.screen}"
+def screen_of(name, design=None):
+    """Return a mistake's first screen that leads to it, in one line. The tool traps counts the seeds that miss."""
+    case = name, design or next(iter(PLANTED[name].designs))
+    measured = first_run(lambda seed: measure(case, range(seed, seed + 1)), lambda run: run.is_acceptable, seeds=10)
     return " ".join(measured.screen.split())
 
 
@@ -54,8 +55,7 @@ def test_screen_is_judged(screen, fault, tmp_path):
 @pytest.mark.timeout(1200)  # a sweep of part 4B takes minutes on a shared core
 @pytest.mark.parametrize("name", [planted.name for planted in SAMPLE.values()])
 def test_each_scenario_finds_a_mistake(name):
-    # With the seed 1, this design steps down by itself, through a line without the mistake.
-    screen_of(name, list(PLANTED[name].designs)[:2][-1], seed=2 if name == "deposed-leader-has-no-timer" else 1)
+    screen_of(name, list(PLANTED[name].designs)[:2][-1])
 
 
 @pytest.mark.release

@@ -10,7 +10,7 @@ from labwatch.detectors.slips import late_binding
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.source import Source
-from support.fake_trial import FakeTrial
+from support.fakes.trial import FakeTrial
 from support.paths import SOLUTIONS
 from tools.correct_rafts import plain_raft
 

@@ -16,7 +16,7 @@ from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.finding import Detector
 from labwatch.source import Source
 from support.diagnosis import explain_model, texts_of
-from support.fake_raft_trial import FakeTrial
+from support.fakes.raft_trial import FakeTrial
 
 pytestmark = pytest.mark.quick
 

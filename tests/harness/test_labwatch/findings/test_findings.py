@@ -34,7 +34,7 @@ from labwatch.source import Line, Raised, Source
 from raft.raft import RequestVoteArgs, RequestVoteReply
 from support.changes import changed
 from support.diagnosis import diagnose, explain_model, kinds_of, read, texts_of
-from support.fake_raft_trial import FakeTrial, PlainReply, appending
+from support.fakes.raft_trial import FakeTrial, PlainReply, appending
 from support.paths import SOLUTIONS
 
 pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]

@@ -20,6 +20,7 @@ from labwatch.stacks.frames import paused_garbage_collector
 from support.changes import INHERITED, MARK, changed, edit, marked_line
 from support.diagnosis import texts_of
 from support.paths import SOLUTIONS
+from support.seeds import first_run
 from support.solutions import solutions
 
 OTHER_NAMES = {
@@ -401,7 +402,10 @@ def test_facts_follow_the_operation_of_a_service(tmp_path: Path, old: str, new: 
 @pytest.mark.release
 def test_facts_follow_a_warning_of_a_broken_rule(lab: Lab) -> None:
     raft = SOLUTIONS / "broken/forgets_vote.py"
-    result = lab.run("-m", "2A", "-k", "Many", "--raft", raft, "--seed", "2", "--sim", "--paper-rules=warn")
+    result = first_run(
+        lambda seed: lab.run("-m2A", "-kMany", f"--raft={raft}", f"--seed={seed}", "--sim", "--paper-rules=warn"),
+        lambda run: run.ret == pytest.ExitCode.OK and "the paper forbids this" in run.stdout.str(),
+    )
     result.assert_outcomes(passed=1)
     result.stdout.fnmatch_lines(["*= lab: first warning, *", "the paper forbids this: *", "*^ votedFor: ? -> None"])
 

@@ -20,7 +20,7 @@ from labwatch.state.recording import Change, Recording
 from labwatch.state.values import ABSENT, PRESENT, Key, Members, Object
 from support import browser
 from support.browser import Browser, Page
-from support.fake_recording import change, entry
+from support.fakes.recording import change, entry
 from support.paths import STYLES
 from support.pictures import HOSTILE, PictureTrial, evaluate, panel
 from support.solutions import solutions

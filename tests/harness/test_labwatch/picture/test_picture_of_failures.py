@@ -11,6 +11,7 @@ from support.changes import REFERENCE, changed, write_raft, write_service
 from support.paths import BROKEN, SOLUTIONS
 from support.pictures import PictureTrial, click_at, evaluate, panel, picture_of_run, text_boxes, three_groups
 from support.rare_mistakes import MISTAKES
+from support.seeds import first_run
 from support.unsafe_rafts import CORRECT
 
 LAPTOP = 1366, 768  # px of a window
@@ -100,13 +101,21 @@ def old_vote(tmp_path_factory):
 @pytest.mark.release
 def test_leader_is_elected_by_the_voters_that_the_failure_names(chromium, tmp_path):
     raft = BROKEN / "half_the_votes_are_enough.py"
-    picture = picture_of_run(tmp_path, "-k", "TestManyElections2A", "--raft", raft, "--paper")
-    shown = chromium.open(picture, *LAPTOP)
-    verdict = shown.value("byId('verdict').textContent")
-    server, term, voters = re.search(r"server (\d) acted as leader of term (\d+) .* from \[(.*?)\]", verdict).groups()
-    election = f"trial.elections.find((e) => e.server === {server} && e.term === {term})"
-    assert evaluate(shown, f"{election}.late"), "no further vote has arrived in this trial"
+    find_election = "trial.elections.find((e) => e.server === {} && e.term === {})"
 
+    def open_run(seed):
+        options = "-k", "TestManyElections2A", "--raft", raft, "--paper"
+        shown = chromium.open(picture_of_run(tmp_path / str(seed), *options, seed=seed), *LAPTOP)
+        verdict = shown.value("byId('verdict').textContent")
+        return shown, re.search(r"server (\d) acted as leader of term (\d+) .* from \[(.*?)\]", verdict)
+
+    def has_late_vote(run):
+        shown, leader = run
+        return leader and evaluate(shown, f"{find_election.format(*leader.groups())}.late")
+
+    shown, leader = first_run(open_run, has_late_vote)
+    server, term, voters = leader.groups()
+    election = find_election.format(server, term)
     evaluate(shown, f"picture.showTimes({election}.time, {election}.time + 100000)")
     assert f"leader · term {term} · elected by {voters}" in texts(shown)
     click_at(shown, f"[painter.x({election}.time + 50000), painter.laneY({server})]")

@@ -21,7 +21,7 @@ from labwatch.findings.examined_model import PlainModel
 from labwatch.state.inspection import MAX_KEYS, Inspector
 from labwatch.state.recording import Owner, Recording, fields_after
 from labwatch.state.values import PRESENT, Opaque, path_text
-from support.fake_recording import Program
+from support.fakes.recording import Program
 from support.paths import SOLUTIONS
 from support.virtual_trials import run_failing, run_or_raise, trial_of
 

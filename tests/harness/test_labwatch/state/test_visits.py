@@ -5,7 +5,7 @@ import pytest
 from labwatch.findings.evidence import Evidence
 from labwatch.findings.examined_model import PlainModel
 from labwatch.findings.same_visit import in_same_visit
-from support.fake_recording import Program
+from support.fakes.recording import Program
 
 pytestmark = pytest.mark.quick
 

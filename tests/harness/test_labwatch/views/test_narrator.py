@@ -9,7 +9,7 @@ from labwatch.picture import page, write
 from labwatch.views.narrator import PlainNarrator
 from labwatch.views.text_timeline import columns
 from support import browser
-from support.fake_trial import FakeTrial
+from support.fakes.trial import FakeTrial
 
 pytestmark = pytest.mark.quick
 

@@ -13,7 +13,7 @@ from labrun.labs.raft.narrator import RaftNarrator
 from labwatch import Journal
 from labwatch.views import text_timeline
 from labwatch.views.text_timeline import AlarmRow, painted
-from support.fake_trial import FakeTrial
+from support.fakes.trial import FakeTrial
 
 pytestmark = pytest.mark.quick
 

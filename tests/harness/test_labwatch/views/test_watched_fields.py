@@ -9,7 +9,7 @@ from labwatch.state.recording import Change, Recording
 from labwatch.state.values import Key, Object
 from labwatch.views.watched_fields import Watch
 from support.changes import INHERITED, changed
-from support.fake_recording import change, entry
+from support.fakes.recording import change, entry
 
 COUNTS = (
     "    def GetState(self):\n        self.asked = getattr(self, 'asked', 0) + 1\n        return super().GetState()"

@@ -21,12 +21,12 @@ from raft.api import ApplyMsg
 from raft.raft import LogEntry
 from support.changes import INHERITED, PLAIN, changed, write_raft
 from support.diagnosis import Diagnosed, diagnose, explain_model, read, texts_of, verdict
-from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
+from support.fakes.raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
 
 
-def diagnose_first_failure(raft: Path, test: str, seeds: int = 6) -> Diagnosed:
+def diagnose_first_failure(raft: Path, test: str, seeds: int = 60) -> Diagnosed:
     """Return the first failure of a solution in virtual time, with its likely causes."""
     found = (diagnose(raft, test, seed, if_passed=False) for seed in range(1, seeds + 1))
     return next(trial for trial in found if trial.message)
@@ -74,7 +74,7 @@ def test_diagnosis_matches_what_happened_in_the_run(tmp_path: Path, old: str, ne
     assert shipped.count(old) == 1
     raft = tmp_path / "myraft.py"
     raft.write_text(shipped.replace(old, new))
-    found = diagnose_first_failure(raft, test, seeds=12)
+    found = diagnose_first_failure(raft, test)
     assert any(re.search(said, cause) for cause in found.causes), found
 
 

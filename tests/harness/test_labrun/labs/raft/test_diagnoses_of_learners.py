@@ -5,6 +5,7 @@ import pytest
 from support.changes import changed, write_raft
 from support.course.unfinished_raft import without
 from support.diagnosis import diagnose
+from support.seeds import first_run
 
 pytestmark = [pytest.mark.filterwarnings("ignore"), pytest.mark.slow]
 
@@ -20,8 +21,7 @@ MISTAKES = {
 def test_mistake_in_a_raft_is_the_first_cause(tmp_path, kind):
     edits, test = MISTAKES[kind]
     raft = write_raft(tmp_path, changed(without([]), edits))
-    trials = (diagnose(raft, test, seed, if_passed=False) for seed in range(1, 20))
-    failure = next(trial for trial in trials if trial.message)
+    failure = first_run(lambda seed: diagnose(raft, test, seed, if_passed=False), lambda trial: trial.message)
     assert failure.kinds[:1] == (kind,), failure
     assert "NoneType" not in failure.causes[0]
 
@@ -31,7 +31,7 @@ def test_no_cause_points_away_from_an_endless_loop(tmp_path):
     storing = "            if args.PrevLogIndex < len(self.log) and"
     loop = "            while args.PrevLogIndex >= len(self.log):\n                pass\n"
     raft = write_raft(tmp_path, changed(without([]), {storing: loop + storing}))
-    failure = next(trial for seed in range(1, 7) if (trial := diagnose(raft, "TestBackup2B", seed)).message)
+    failure = first_run(lambda seed: diagnose(raft, "TestBackup2B", seed), lambda trial: trial.message)
     assert failure.message.endswith("in Raft.AppendEntries")
     assert not failure.causes
 

@@ -10,7 +10,7 @@ from labrun.labs.raft.model.learning import vocabulary_of
 from labrun.labs.raft.model.message_fields import Conventions, Numbering
 from raft.raft import RequestVoteArgs, RequestVoteReply
 from support.changes import INHERITED, PLAIN, changed, write_raft
-from support.fake_raft_trial import FakeTrial, PlainReply, appending
+from support.fakes.raft_trial import FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import SOLUTIONS
 from support.virtual_trials import inspected

@@ -10,7 +10,7 @@ from labrun.labs.raft.variables import find_variables
 from labrun.labs.service.places import ServicePlaces
 from labwatch.source import Source
 from labwatch.source.lines import Line, describe
-from support.fake_raft_trial import FakeTrial
+from support.fakes.raft_trial import FakeTrial
 from support.paths import SOLUTIONS
 from support.solutions import find_service
 

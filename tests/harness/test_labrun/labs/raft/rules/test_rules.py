@@ -25,7 +25,7 @@ from raft.raft import (
     RequestVoteReply,
 )
 from support.changes import INHERITED, PLAIN, changed
-from support.fake_raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending, apply_snapshot
+from support.fakes.raft_trial import AppendEntriesAfterSnapshot, FakeTrial, PlainReply, appending, apply_snapshot
 from support.observed_trial import observe_trial
 from support.paths import BROKEN, SOLUTIONS
 

@@ -13,7 +13,7 @@ from labwatch.findings.evidence import Evidence
 from labwatch.source import Source
 from raft.raft import AppendEntriesArgs, InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
 from support.diagnosis import explain_model, texts_of
-from support.fake_raft_trial import FakeTrial, PlainReply, appending
+from support.fakes.raft_trial import FakeTrial, PlainReply, appending
 from support.observed_trial import observe_trial
 from support.paths import BROKEN
 from support.seeds import first_run

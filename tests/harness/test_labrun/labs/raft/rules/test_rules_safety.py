@@ -8,7 +8,7 @@ import pytest
 from labrun.labs.raft.tools import RaftTools
 from labrun.run.watchers.rule_check import PaperBroken, RuleCheck
 from raft.raft import AppendEntriesArgs, RequestVoteArgs, RequestVoteReply
-from support.fake_raft_trial import FakeTrial, PlainReply, appending
+from support.fakes.raft_trial import FakeTrial, PlainReply, appending
 
 pytestmark = [pytest.mark.quick, pytest.mark.filterwarnings("ignore")]
 

@@ -11,7 +11,7 @@ from labrun.labs.raft.rules.table import TWO_CLAIMS, TWO_LEADERS
 from labrun.labs.raft.tools import RaftTools
 from labrun.run.watchers.rule_check import RuleCheck
 from raft.raft import RequestVoteArgs, RequestVoteReply
-from support.fake_raft_trial import FakeTrial
+from support.fakes.raft_trial import FakeTrial
 from tools.correct_rafts.variation import Variation, write_raft
 from tools.traps import finding, lab2
 

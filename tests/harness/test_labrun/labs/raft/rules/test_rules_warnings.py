@@ -5,7 +5,7 @@ from dataclasses import make_dataclass
 import pytest
 
 from raft.raft import InstallSnapshotArgs, InstallSnapshotReply, RequestVoteArgs, RequestVoteReply
-from support.fake_raft_trial import FakeTrial, PlainReply, appending, apply_snapshot
+from support.fakes.raft_trial import FakeTrial, PlainReply, appending, apply_snapshot
 
 pytestmark = pytest.mark.quick
 

@@ -14,7 +14,7 @@ from labwatch.command_summary import summarize
 from labwatch.journal import as_json
 from raft.api import ApplyCh, ApplyMsg
 from raft.persister import Persister
-from support.fake_trial import FakeTrial
+from support.fakes.trial import FakeTrial
 from support.paths import SOLUTIONS
 
 pytestmark = pytest.mark.quick

@@ -11,7 +11,7 @@ from raft.raft import (
     RequestVoteArgs,
     RequestVoteReply,
 )
-from support import fake_trial
+from support.fakes import trial
 
 
 @dataclass
@@ -28,7 +28,7 @@ class AppendEntriesAfterSnapshot(AppendEntriesArgs):
     Base: int = 0  # tells from where PrevLogIndex counts
 
 
-class FakeTrial(fake_trial.FakeTrial):
+class FakeTrial(trial.FakeTrial):
     """A trial whose events a test chooses, and the rules check."""
 
     def __init__(self, *, durable: bool = True, virtual: bool = True, servers: int = 3) -> None:

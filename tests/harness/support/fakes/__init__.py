@@ -1,0 +1,1 @@
+"""Journals and recordings that a test writes itself, without running a Raft."""
