@@ -10,6 +10,7 @@ import time
 from bisect import bisect_right
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 
 from labgrade.base.container import MAX_SECONDS, MIN_RESERVE, PROCESSORS, RESERVE, SIDE_BY_SIDE, Container
 from labgrade.base.errors import GradingError
@@ -84,13 +85,7 @@ def judge_fit(
             ["fewer parts in the policy", *_more_seconds(min(2 * container.seconds, MAX_SECONDS), container)],
         )
 
-    scenario_seconds = sum(record.elapsed for record in scenarios) / PROCESSORS
-
-    def seconds_for(rounds: int) -> float:
-        """The scenarios run after the first round."""
-        of_tests = (seconds * min(rounds, grading.trials_of(test)) for test, seconds in seconds_by_test.items())
-        return sum(of_tests) + scenario_seconds
-
+    seconds_for = partial(estimate_seconds, grading, records, scenarios)
     all_rounds = max(map(grading.trials_of, tests))
     estimate = (
         f"with {grading.describe_trials(tests)} of each test{' and the scenarios' if scenarios else ''}, the solution "
@@ -123,6 +118,13 @@ def judge_fit(
         f"{slower} gets {counted(fitting_rounds, 'trial')} of each test. The others are left out, and cost no points"
         + advice,
     ]
+
+
+def estimate_seconds(grading: Grading, records: Sequence[Record], scenarios: Sequence[Record], rounds: int) -> float:
+    """Estimate the container's time for some rounds, and for the scenarios, which run after the first one."""
+    seconds_by_test = _seconds_in_container(grading, records)
+    of_tests = sum(seconds * min(rounds, grading.trials_of(test)) for test, seconds in seconds_by_test.items())
+    return of_tests + sum(record.elapsed for record in scenarios) / PROCESSORS
 
 
 def _check_longest_trial(grading: Grading, container: Container, records: Sequence[Record]) -> None:

@@ -16,6 +16,6 @@ recorded, in the solution's own names, so it is true even if it was badly chosen
     2.401 s  server 2  votedFor: 0 -> -1  in sendEntries (myraft.py:194)
 
 Choosing facts and lines is guesswork. So a function that adds or filters some of them ends its docstring with
-"Screen: NAME", a failure in tests/harness/screens whose report needs it. A test switches the function off, and checks
-that this report changes.
+"Screen: NAME", a failure in tests/harness/screens whose report needs it. `bench_reports --without-each` counts what
+each of these functions adds.
 """

@@ -95,7 +95,12 @@ class Failure:
         return sources
 
     def with_seed(self, seed: int) -> Failure:
-        return replace(self, command=f"{self.command} --seed={seed}")  # pytest takes an option's last value
+        """Return the failure with another seed, in its command and in the marker of a saved scenario."""
+        hunks = []
+        for hunk in self.hunks:
+            rows = (re.sub(r"(?<=mark\.hunt\(seed=)\d+", str(seed), row) for row in hunk.rows)
+            hunks.append(Hunk(hunk.file, tuple(rows)))
+        return replace(self, hunks=tuple(hunks), command=f"{self.command} --seed={seed}")  # the last value counts
 
     def run(self, python: str | None = None, plugin: str = "") -> Failure:
         """Return the failure with today's screen.

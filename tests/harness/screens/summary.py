@@ -3,6 +3,8 @@
 finding: commit index stands still
 names: commit_up_to
 shows: if index < self.commitIndex:
+
+If only some runs give this report, add a row such as `seeds: 50`.
 """
 
 import ast
@@ -14,7 +16,7 @@ from typing import NamedTuple
 from screens import Failure
 from support.code_changes import functions
 
-MAX_SEEDS = 50  # enough for a mistake that gives its expected report in one of four runs
+MAX_SEEDS = 8  # after the stored one, unless a summary allows more
 QUOTED_LENGTH = 12  # characters of a line that a screen must have, because it wraps or shortens long lines
 
 
@@ -97,14 +99,21 @@ class Summary(NamedTuple):
         return [row for row in other.rows() if row not in self.rows()]
 
 
-def closest_summary(failure: Failure, expected: Summary) -> Summary | None:
-    """Run a failure with one seed after another, until its screen has all that is expected. Return the best summary.
+def seeds_row(failure: Failure) -> str:
+    """Return the row of a stored summary that allows more seeds, or ""."""
+    return "".join(re.findall(r"(?m)^seeds: \d+\n", failure.screen))
+
+
+def closest_summary(failure: Failure) -> Summary | None:
+    """Run a stored failure with one seed after another, until it has all of its summary. Return the best summary.
 
     The stored command comes first, and usually suffices. But almost any change of the lab gives its seed another run.
     The result is None if no test fails.
     """
+    expected = Summary.parse(failure.screen)
+    seeds = int(seeds_row(failure).removeprefix("seeds: ") or MAX_SEEDS)
     summaries = []
-    for attempt in (failure, *map(failure.with_seed, range(100, 100 + MAX_SEEDS))):
+    for attempt in (failure, *map(failure.with_seed, range(100, 100 + seeds))):
         run = attempt.run()
         if not run.screen:
             continue

@@ -2,17 +2,18 @@
 
     python -m tests.harness.tools.screens [FILE ...]
 
-The tool lists what each report has lost. Review the rest with `git diff`. To add a failure, create its file up to the
-command, and run this tool. screens/__init__.py describes the folders and the file format.
+The tool lists what each report has lost, and then exits with 1. Review the rest with `git diff`. To add a failure, create
+its file up to the command, and run this tool. screens/__init__.py describes the folders and the format.
 """
 
 import argparse
+import sys
 from concurrent.futures import ProcessPoolExecutor
 from dataclasses import replace
 from pathlib import Path
 
 from screens import STORED, VERBATIM, Failure
-from screens.summary import Summary, closest_summary
+from screens.summary import Summary, closest_summary, seeds_row
 
 
 def rewrite(file: Path) -> list[str]:
@@ -21,14 +22,14 @@ def rewrite(file: Path) -> list[str]:
     if file.resolve().parent == VERBATIM.resolve():
         after = before.run()
         if not after.screen:
-            return [f"no test fails, so choose another seed: {file.name}"]
+            return [f"LOST: no test fails, so choose another seed: {file.name}"]
         losses = Summary.of(after).lacks(Summary.of(replace(before, kind=after.kind)))  # a screen stores no kind
     else:
         expected = Summary.parse(before.screen)
-        found = closest_summary(before, expected)
+        found = closest_summary(before)
         if found is None:
-            return [f"no test fails with any seed: {file.name}"]
-        after = replace(before, screen="".join(f"{row}\n" for row in found.rows()))
+            return [f"LOST: no test fails with any seed: {file.name}"]
+        after = replace(before, screen="".join(f"{row}\n" for row in found.rows()) + seeds_row(before))
         losses = found.lacks(expected)
     if after.screen == before.screen:
         return []
@@ -36,7 +37,7 @@ def rewrite(file: Path) -> list[str]:
     return [f"changed: {file.name}", *(f"    LOST {row}" for row in losses)]
 
 
-def main() -> None:
+def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument(
         "files",
@@ -50,10 +51,13 @@ def main() -> None:
     for file in files:
         if not file.is_file():
             parser.error(f"there is no file {file}")
+    has_lost = False
     with ProcessPoolExecutor() as pool:
         for lines in filter(None, pool.map(rewrite, files)):
             print(*lines, sep="\n", flush=True)
+            has_lost = has_lost or any("LOST" in line for line in lines)
+    return 1 if has_lost else 0
 
 
 if __name__ == "__main__":
-    main()
+    sys.exit(main())

@@ -11,7 +11,7 @@ from raft.raft import (
     RequestVoteArgs,
     RequestVoteReply,
 )
-from support.fakes import trial
+from support.fakes import trial as any_protocol
 
 
 @dataclass
@@ -28,7 +28,7 @@ class AppendEntriesAfterSnapshot(AppendEntriesArgs):
     Base: int = 0  # tells from where PrevLogIndex counts
 
 
-class FakeTrial(trial.FakeTrial):
+class FakeTrial(any_protocol.FakeTrial):
     """A trial whose events a test chooses, and the rules check."""
 
     def __init__(self, *, durable: bool = True, virtual: bool = True, servers: int = 3) -> None:

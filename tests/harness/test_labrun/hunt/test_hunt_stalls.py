@@ -259,8 +259,12 @@ def TestHunt2A(make_config):
 @pytest.mark.release
 def test_stall_at_the_first_line_of_a_handler_is_listed(tmp_path):
     write_raft(tmp_path, PLAIN)
-    (tmp_path / "test_scenario.py").write_text(INNOCENT_STALLS)
-    _, output = first_run(lambda seed: run_test(tmp_path, f"--seed={seed}"), lambda run: run[0] != pytest.ExitCode.OK)
+
+    def output_with(seed):
+        (tmp_path / "test_scenario.py").write_text(changed(INNOCENT_STALLS, {"seed=1": f"seed={seed}"}))
+        return run_test(tmp_path)[1]
+
+    output = first_run(output_with, lambda output: "1 failed" in output)
     assert "the term has changed" in output
     assert re.search(r"threads stall, as they can on a busy machine; they stalled at myraft.py:\d+", output)
 

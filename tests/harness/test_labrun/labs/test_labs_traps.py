@@ -28,9 +28,14 @@ def test_each_known_miss_is_planted():
 
 
 def screen_of(name, design=None):
-    """Return a mistake's first screen that leads to it, in one line. The tool traps counts the seeds that miss."""
-    case = name, design or next(iter(PLANTED[name].designs))
-    measured = first_run(lambda seed: measure(case, range(seed, seed + 1)), lambda run: run.is_acceptable, seeds=10)
+    """Return a mistake's first screen that leads to it, in one line. Most mistakes need only the first seed."""
+
+    def run(seed):
+        measured = measure((name, design or next(iter(PLANTED[name].designs))), range(seed, seed + 1))
+        assert "internal error" not in measured.fault, measured.screen
+        return measured
+
+    measured = first_run(run, lambda measured: measured.is_acceptable, seeds=4)
     return " ".join(measured.screen.split())
 
 

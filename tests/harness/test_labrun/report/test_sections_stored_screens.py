@@ -34,7 +34,7 @@ def test_report_has_its_finding_and_leads_to_the_change(file):
     stored = Failure.read(file)
     expected = Summary.parse(stored.screen)
     assert expected.finding
-    found = closest_summary(stored, expected)
+    found = closest_summary(stored)
     assert found, "no test fails"
     assert found.lacks(expected) == [], HOW_TO_UPDATE
 

@@ -101,11 +101,12 @@ def _ask(request: dict[str, Any], files: Sequence[int] = ()) -> Any:
 def _server() -> socket.socket:
     ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
     code = f"import sys; sys.path.append({HARNESS!r}); import {__name__} as module; module.serve()"
-    environment = {
+    environment = {  # Python reads these at its start
         "LANG": "C.UTF-8",
         "PYTHONUNBUFFERED": "1",
         "MALLOC_ARENA_MAX": "2",
-    }  # Python reads them at its start
+        "PYTHONPATH": str(Path(HARNESS).parent.parent),  # this copy of the lab, even if another one is installed
+    }
     with theirs:
         server = subprocess.Popen(
             [sys.executable, "-P", "-s", "-c", code],
