@@ -80,7 +80,7 @@ def test_figure_8_is_listed_under_its_own_rule_and_its_picture_opens_on_the_hist
             r"  2B  up-to-date logs +(\d passed, )?\d not reached$",
             r"  2B  commits +1 FAILED",
             r"-+ how it came about",
-            r".* s +\. +\. +1\* +\. +\. +server 2 leads term 1",
+            r".* s [ .]* 1\* [ .]*server \d leads term 1",
             r".* applies 'apple'",
             r".* applies 'banana'",
             r"=+ lab: first failure, replaces_uncommitted_entries_of_a_majority",

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from conftest import REPOSITORY, Lab
+from conftest import QUICK_TEST, REPOSITORY, Lab
 from labgrade.__main__ import main
 from labrun.hunt import search, shrink
 from labrun.hunt.amount import Amount
@@ -208,21 +208,27 @@ def test_hunt_marker_rejects_invalid_arguments_and_options(lab: Lab) -> None:
 # --- grading ---
 
 
-def test_hunt_in_grading_costs_points_only_if_policy_says_so(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+def test_hunt_in_grading_costs_points_only_if_policy_says_so(
+    tmp_path: Path, capfd: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     right = (SOLUTIONS / "styles/ticker.py").read_text()
     votes_twice = changed(
         right, {"self.votedFor, reply.VoteGranted = args.CandidateId, True": "reply.VoteGranted = True"}
     )
     assert votes_twice != right
     (tmp_path / "votes_twice.py").write_text(votes_twice)
+    # The lab's tests would find the second vote with some seeds.
+    (tmp_path / "test_quick.py").write_text(QUICK_TEST)
+    monkeypatch.setattr("labgrade.commands.settings.collect", lambda grading: {"TestOther2A": "2A"})
     policy, out = tmp_path / "policy.toml", tmp_path / "out"
     grading = ["--policy", str(policy), "--sim", "--trials", "1", "--seed", "1", "--sandbox", "none"]
-    for cost, score in ((0.1, 27.0), (0.0, 30.0)):
+    grading += ["--with", str(tmp_path / "test_quick.py")]
+    for cost, score in ((0.1, 9.0), (0.0, 10.0)):
         policy.write_text(f"[tool.labgrade]\nhunt = 150\nhunt_cost = {cost}\n")
         assert main(["grade", str(tmp_path / "votes_twice.py"), "--out", str(out), *grading]) == 0
         (grade,) = json.loads((out / "grades.json").read_text())["submissions"]
         (found,) = grade["hunted"]
-        assert (grade["score"], found["part"], found["cause"], found["cost"]) == (score, "2A", "paper", 30 * cost)
+        assert (grade["score"], found["part"], found["cause"], found["cost"]) == (score, "2A", "paper", 10 * cost)
         assert [line for line in grade["look"] if line.startswith("2A: a scenario fails: servers ")]
     assert "def TestHunt2A(make_config):" in found["story"]
     assert found["story"].splitlines()[-1] in (out / "votes_twice/feedback.txt").read_text()

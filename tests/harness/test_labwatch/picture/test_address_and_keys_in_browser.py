@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from support.browser import CONTRASTS
-from support.pictures import click_at, drawn_texts, evaluate, panel
+from support.pictures import drawn_texts, evaluate, panel
 
 pytestmark = pytest.mark.slow
 
@@ -69,7 +69,7 @@ def test_address_of_another_trial_gives_the_opening_view(chromium, minority_answ
 def test_details_of_another_event_begin_at_their_top(chromium, minority_answers):
     shown = chromium.open(minority_answers)
     shown.value("document.getElementById('panel').scrollTop = 300")
-    click_at(shown, "[painter.x(1.15e6), painter.laneY(4)]")
+    evaluate(shown, "picture.choose({ server: 4, time: 1.15e6 })")
     assert panel(shown).startswith("server 4")
     assert shown.value("document.getElementById('panel').scrollTop") == 0
 

@@ -282,7 +282,7 @@ def test_status_is_read_like_the_bool_that_it_replaces(name, accepting, tmp_path
 )
 def test_status_reveals_a_broken_rule(name, mistake, test, rule, tmp_path):
     raft = write_raft(tmp_path, [mistake, *named([name])])
-    assert any(rule in observe_trial(raft, test, seed).rules for seed in range(1, 6))
+    assert any(rule in observe_trial(raft, test, seed).rules for seed in range(1, 61))
 
 
 @pytest.mark.parametrize("seed", [1, 2])

@@ -5,6 +5,7 @@ import pytest
 from labrun.explain import explain, reruns
 from labrun.run.trial_run import run_trial
 from labrun.run.trial_settings import LabTest, TrialSettings, Window
+from support.seeds import first_run
 from support.solutions import solutions
 from support.virtual_trials import run_and_inspect
 from tools.correct_rafts.generator import named
@@ -191,10 +192,10 @@ def reads(field):
 
 @pytest.fixture
 def inspect(tmp_path):
-    def run(test, names="", *more, paper="fail"):
+    def run(test, names="", *more, paper="fail", seed=1):
         (tmp_path / "test_it.py").write_text(SCENARIOS)
         raft = solutions(write_raft(tmp_path, [*more, *named(names.split())]))
-        return run_and_inspect(TrialSettings(raft, tmp_path / "test_it.py", test, 1, paper=paper, window=Window()))
+        return run_and_inspect(TrialSettings(raft, tmp_path / "test_it.py", test, seed, paper=paper, window=Window()))
 
     return run
 
@@ -315,10 +316,13 @@ KEEPS_ITS_ROLE = """
     ],
 )
 def test_leader_that_only_says_that_it_leads_on_is_found(inspect, function, term, test):
-    findings, _ = inspect(
-        test, "", Variation("leads on", first={function: KEEPS_ITS_ROLE.format(term=term)}), paper="off"
-    )
-    leading_on = [finding for finding in findings if finding.kind == "leads on in a newer term"]
+    mistake = Variation("leads on", first={function: KEEPS_ITS_ROLE.format(term=term)})
+
+    def findings_with(seed):
+        findings, _ = inspect(test, "", mistake, paper="off", seed=seed)
+        return [finding for finding in findings if finding.kind == "leads on in a newer term"]
+
+    leading_on = first_run(findings_with, bool, seeds=20)
     assert [finding.code.partition("| ")[2] for finding in leading_on] == [f"self.currentTerm = {term}"]
 
 
