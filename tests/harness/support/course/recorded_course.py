@@ -21,6 +21,7 @@ import pytest
 from labgrade import autograder
 from labgrade.__main__ import main
 from labgrade.commands import options
+from labgrade.store import places
 from support.course.instant_judge import judge_at_once
 from support.course.staff_habits import Imports, shuffle_times
 from support.course.term_model import TESTS
@@ -84,8 +85,7 @@ class RecordedCourse:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch, times: random.Random | None = None) -> None:
         """With `times`, each written file gets a random modification time in place of its true one."""
-        if places := sys.modules.get("labgrade.store.places"):  # 2.0 has no such clock
-            monkeypatch.setattr(places, "now", lambda: self._now)
+        monkeypatch.setattr(places, "now", lambda: self._now)
         self.imports = Imports()
         self._times = times
         self._now = 0.0

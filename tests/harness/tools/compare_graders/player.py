@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from support.course.attempts_term import Term
-from support.course.recorded_course import RecordedCourse, Step, speed_up_grader
+from support.course.recorded_course import RecordedCourse, speed_up_grader
 
 from .outcomes import Outcome
 
@@ -29,21 +29,13 @@ def play(seeds: Sequence[int], events: Sequence[str], file: str) -> None:
 
 
 def repeat(played: str, file: str) -> None:
-    """The files get their true modification times, by which 2.0 orders its inputs."""
+    """The files get their true modification times, on which no outcome may depend."""
     outcomes = []
     for outcome in pickle.loads(Path(played).read_bytes()):
         with _new_course() as course:
-            course.repeat(map(_for_older_version, outcome.steps))
+            course.repeat(outcome.steps)
             outcomes.append(Outcome(course.steps, course.results, course.transcript))
     Path(file).write_bytes(pickle.dumps(outcomes))
-
-
-def _for_older_version(step: Step) -> Step:
-    """In 2.0, only `grade` takes a policy."""
-    method, arguments = step
-    if method != "run":
-        return step
-    return method, (arguments[0].replace("return out --policy", "grade --out out --policy"),)
 
 
 @contextlib.contextmanager
