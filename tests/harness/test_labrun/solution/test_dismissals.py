@@ -61,6 +61,7 @@ def test_wrong_step_is_dismissed_only_at_its_lines(lab: Lab):
 
 
 @pytest.mark.release
+@pytest.mark.timeout(1200)  # its four checks take minutes on a shared core
 def test_check_offers_the_comment_and_done_lists_it(lab: Lab):
     check = "-m2A", "--raft=raft.py", "--check", "-x", "--seed=1"
     source = PASSES_ON_A_HEARTBEAT
